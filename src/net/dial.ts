@@ -6,6 +6,7 @@ import { connect, isIP, type NetConnectOpts, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { errorCode, errorMessage, isError } from "../base/builtins.ts";
 import { signedByTrustedCa } from "./directIssuer.ts";
+import { lookupTimeoutText, tlsTimeoutText } from "./errorText.ts";
 import { resolveName, untilAborted } from "./nameResolver.ts";
 import { throwIfPaused } from "./proxyBackoff.ts";
 import {
@@ -26,7 +27,7 @@ import { TunnelError, type TunnelRoute } from "./tunnelUrl.ts";
 const attemptDelayMs = 250;
 
 export const connectTimeoutMessage = "the connection attempt timed out";
-const tlsTimeoutMessage = "the connection opened, but the TLS handshake timed out";
+const tlsTimeoutMessage = `the connection opened, but ${tlsTimeoutText}`;
 const untrustedProxy =
   ": the proxy's certificate must be from one of the system's CAs or of NODE_EXTRA_CA_CERTS";
 
@@ -188,7 +189,7 @@ async function connectDirectly(url: URL, options: DialOptions): Promise<Socket> 
   const lookUp = (): Promise<readonly string[]> =>
     resolve(host, { signal: attempt.signal, isUnref: options.isLookupUnref }).then(interleave);
   try {
-    const addresses = await limitStep(lookUp(), `the lookup of ${host} timed out`, options);
+    const addresses = await limitStep(lookUp(), lookupTimeoutText(host), options);
     const first = (options.firstAddress ?? 0) % addresses.length;
     const ordered = [...addresses.slice(first), ...addresses.slice(0, first)];
     return await connectToFirst(ordered, buildTarget, lookUp, options);

@@ -2,8 +2,9 @@
 import { request, STATUS_CODES } from "node:http";
 import type { Socket } from "node:net";
 import querystring from "node:querystring";
+import { proxyTexts } from "./errorText.ts";
 import { obeyRetryAfter, pauseAfterFailedLogin, resetBackoff } from "./proxyBackoff.ts";
-import { isLoginRejection, portOf } from "./proxyRules.ts";
+import { portOf } from "./proxyRules.ts";
 import { userAgentHeader } from "./userAgent.ts";
 
 /** A pause applies to one target, since a proxy may accept the same login for others. */
@@ -41,7 +42,7 @@ export function requestConnect(socket: Socket, proxy: URL, target: URL): Promise
         const status = `${statusCode} ${STATUS_CODES[statusCode] ?? ""}`.trim();
         const reason = `CONNECT ${host} returned ${status}: ${explainStatus(statusCode, hasLogin)}`;
         // Without a login, no account can be locked.
-        if (hasLogin && isLoginRejection(reason)) pauseAfterFailedLogin(route, reason);
+        if (hasLogin && asksForLogin(statusCode)) pauseAfterFailedLogin(route, reason);
         else obeyRetryAfter(route, reason, response);
         reject(new Error(reason));
       })
@@ -49,11 +50,12 @@ export function requestConnect(socket: Socket, proxy: URL, target: URL): Promise
   });
 }
 
+/** Tinyproxy responds with 401. */
+const asksForLogin = (status: number): boolean => status === 401 || status === 407;
+
 function explainStatus(status: number, hasLogin: boolean): string {
-  if (status >= 500) return "the proxy cannot reach the server";
+  if (status >= 500) return proxyTexts.unreachable;
   if (status === 429) return "the proxy limits the rate of requests";
-  if (status !== 401 && status !== 407) return "the proxy must allow CONNECT to this host and port";
-  return hasLogin
-    ? "the proxy rejected the user and password, or does not accept Basic authentication"
-    : "add a user and password to the proxy's URL";
+  if (!asksForLogin(status)) return "the proxy must allow CONNECT to this host and port";
+  return hasLogin ? proxyTexts.wrongLogin : proxyTexts.noLogin;
 }

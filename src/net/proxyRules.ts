@@ -1,6 +1,8 @@
 // Selects the outgoing HTTP proxy for a URL, by the rules of Go's programs such as etcd.
 // The URL of a proxy may contain a password, which no message may show.
 
+import { proxyTexts, unusedProxyTexts } from "./errorText.ts";
+
 type Variables = Readonly<Record<string, string | undefined>>;
 
 export interface ProxyRules {
@@ -17,9 +19,9 @@ const loopback = ["localhost", "127.0.0.0/8", "::1"];
 /** Precedes the origin of a proxy that has failed. */
 export const proxyErrorText = "through the proxy ";
 
-/** Whether an error message says that a proxy needs another login. Tinyproxy responds with 401. */
+/** Whether an error message says that a proxy needs another login. */
 export const isLoginRejection = (message: string): boolean =>
-  /CONNECT \S+ returned 40[17] /.test(message);
+  message.includes(proxyTexts.wrongLogin) || message.includes(proxyTexts.noLogin);
 
 const noProxy: ProxyRules = { http: undefined, https: undefined, exceptions: "" };
 /** Rules that use no proxy, even if the thread has a default one. */
@@ -102,14 +104,14 @@ export function ignoredProxyNote(target: URL, rules: ProxyRules | undefined): st
   if (rules && proxyFor(target, rules)) return "";
 
   if (rules === undefined) {
-    return ` (${name} is ignored without --http-proxy env, or httpProxy: "env" in a program)`;
+    return ` (${name} ${unusedProxyTexts.noOption} env, or httpProxy: "env" in a program)`;
   }
   const otherVariable = name ? `; ${name} does not apply` : "";
-  return ` (no proxy is used, because ${own} is not set${otherVariable})`;
+  return ` (${unusedProxyTexts.noVariable}, because ${own} is not set${otherVariable})`;
 }
 
 export const hasIgnoredProxyNote = (message: string): boolean =>
-  /is ignored without --http-proxy|no proxy is used/.test(message);
+  Object.values(unusedProxyTexts).some((text) => message.includes(text));
 
 export const withoutLogin = (text: string): string => text.replace(/^(\w+:\/\/)?.*@/s, "$1***@");
 

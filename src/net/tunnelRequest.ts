@@ -4,6 +4,7 @@ import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import { createSecureContext, rootCertificates } from "node:tls";
 import { WebSocket } from "ws";
+import { httpStatusText } from "./errorText.ts";
 import { obeyRetryAfter } from "./proxyBackoff.ts";
 import { certificatesIn, type OutgoingTls } from "./secureStream.ts";
 import { lacksSystemIssuers, systemIssuerTexts } from "./systemIssuers.ts";
@@ -89,7 +90,7 @@ const upgradeAt =
     });
 
 function describe({ statusCode: status = 0, headers }: IncomingMessage): string {
-  const text = `HTTP status ${status}`;
+  const text = httpStatusText(status);
   const isPage = headers["content-type"]?.includes("html") === true;
 
   if (status >= 300 && status < 400 && headers.location !== undefined) {

@@ -2,6 +2,7 @@
 
 import type { IncomingMessage } from "node:http";
 import type { ConnectionOptions } from "node:tls";
+import { httpStatusText } from "../net/errorText.ts";
 import { httpRequest } from "../net/httpRequest.ts";
 import type { ProxyRules } from "../net/proxyRules.ts";
 import { innerUrl, tunnelTo } from "../net/tunnelUrl.ts";
@@ -58,7 +59,7 @@ export async function send(
   const { statusCode = Status.unavailable } = response;
   const json = await readBody(response, responseLengthMax);
   if (statusCode === 200) return json;
-  const reason = json.error ?? `HTTP status ${statusCode}`;
+  const reason = json.error ?? httpStatusText(statusCode);
   throw new EnrollmentError(statusCode, `${reason}`);
 }
 

@@ -27,7 +27,11 @@ import type { Phase } from "./phase.ts";
 
 const readBytesMax = 4 << 20;
 
-type Fault = { readonly part: "log" | "store"; readonly reason: string };
+type Fault = {
+  readonly part: "log" | "store";
+  readonly reason: string;
+  readonly isLogMissing?: true;
+};
 
 export class IncompleteError extends Error {}
 
@@ -126,7 +130,8 @@ async function readMember(
         (type) => error instanceof type,
       );
       if (!isStorageFault && !isSystemError(error)) throw error;
-      faults.push({ part, reason: errorMessage(error) });
+      const isLogMissing = error instanceof LogFault && error.failure.kind === "missing";
+      faults.push({ part, reason: errorMessage(error), ...(isLogMissing && { isLogMissing }) });
       return undefined;
     }
   };

@@ -1,6 +1,7 @@
 // Derives a cluster's problems from the state of its members.
 
 import { reasonIndexFull } from "../../base/errors.ts";
+import { parseRepairedPart } from "../../protocol/repairText.ts";
 import { nearlyFullShare, type SpaceAdvice } from "../../protocol/usage/advice.ts";
 import type { CommandText } from "../text/commandText.ts";
 import { agreementProblems, hasOtherHistory } from "./agreement.ts";
@@ -15,7 +16,6 @@ import {
   cannotVote,
   hasLeader,
   isReachedByPeer,
-  isRepairError,
   isStuck,
   observeAvailability,
 } from "./observations.ts";
@@ -336,10 +336,12 @@ function chooseRemedy(error: string, freeSpace: () => string, disarm: string): s
   if (error.includes("CORRUPT")) {
     return `Save a snapshot of that member with "quorlet snapshot save --allow-stale", because it may have the only copy of some writes. Then replace it, and run ${disarm}. ${see("differentData")}`;
   }
-  if (isRepairError(error)) {
-    const cause = error.startsWith("the store")
-      ? "Then check its disk."
-      : "Its log names the cause: a damaged disk, or a restored older copy of its data.";
+  const repaired = parseRepairedPart(error);
+  if (repaired !== undefined) {
+    const cause =
+      repaired === "store"
+        ? "Then check its disk."
+        : "Its log names the cause: a damaged disk, or a restored older copy of its data.";
     return `Keep the other voters running until the leader has repaired it. ${cause} ${see("faults")}`;
   }
   return `Check its log and its links to the other voters. ${see("peerErrors")}`;

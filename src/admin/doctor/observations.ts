@@ -1,4 +1,6 @@
 // What the members' reports show about one member or link. A report that is missing shows nothing.
+
+import { parseRepairedPart } from "../../protocol/repairText.ts";
 import type { MemberState, Members, Status } from "./memberState.ts";
 
 export type Observation = "yes" | "no" | "unknown";
@@ -8,7 +10,7 @@ const noLeader = "0";
 export const hasLeader = ({ status }: MemberState): boolean =>
   status !== undefined && status.leader !== noLeader;
 
-export const isRepairError = (text: string): boolean => text.includes("is being repaired");
+const isRepairError = (text: string): boolean => parseRepairedPart(text) !== undefined;
 
 export const cannotVote = ({ writeObstacle, errors }: Status): boolean =>
   writeObstacle === "disk stalled" || writeObstacle === "disk full" || errors.some(isRepairError);

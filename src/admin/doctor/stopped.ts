@@ -69,9 +69,9 @@ export async function diagnoseStopped(
 }
 
 const faultProblems = ({ name, faults }: StoppedMember): readonly Problem[] =>
-  faults.map(({ part, reason }) => ({
+  faults.map(({ part, reason, isLogMissing }) => ({
     problem: `The ${part} of ${name} cannot be used: ${reason}.`,
-    remedy: reason.includes("log is missing")
+    remedy: isLogMissing
       ? `Mount its disk, or pass its current location in --wal-dir. If it is lost, move the data directory aside, and replace the member. If no other member has its data, save its store with "snapshot save --store-only". ${see("withoutLog")}`
       : faultRemedy,
   }));

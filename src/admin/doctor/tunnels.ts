@@ -1,5 +1,6 @@
 // Findings about tunnels.
 
+import { httpStatusText, otherMemberText } from "../../net/errorText.ts";
 import { tunnelErrorText } from "../../net/tunnelUrl.ts";
 import type { Problem } from "./comparison.ts";
 import type { Skipped } from "./inquiry.ts";
@@ -11,7 +12,7 @@ import { see } from "./runbooks.ts";
  * limit, or that a host cannot reach its own public name.
  */
 const wrongResponse = new RegExp(
-  `${tunnelErrorText}\\S+ failed: HTTP status (?!429)|leads to another member`,
+  `${tunnelErrorText}\\S+ failed: ${httpStatusText("(?!429)")}|${otherMemberText}`,
 );
 
 export function* tunnelProblems({ name, tunnel }: MemberState): Generator<Problem> {

@@ -4,7 +4,7 @@ import { ExitCode } from "../../admin/failure.ts";
 import { toolAliases } from "../clientLine.ts";
 import { type Tool, type Topic, topics } from "../command.ts";
 import type { CommandIo } from "../environment.ts";
-import { parseLine, UsageError } from "../flags/clientSyntax.ts";
+import { parseLine, UnknownFlagError, UsageError } from "../flags/clientSyntax.ts";
 import { type FlagTable, nearestFlag } from "../flags/flag.ts";
 import { flagSection, twoColumns, wrap } from "../flags/helpLayout.ts";
 import { globalFlags, helpFlag } from "../globals.ts";
@@ -91,7 +91,7 @@ export function printUsageError(
     return;
   }
 
-  const typed = /^unknown flag: --(.+)$/s.exec(message)?.[1];
+  const typed = error instanceof UnknownFlagError ? error.flag : undefined;
   const near = typed === undefined ? undefined : nearestFlag(typed, { ...globalFlags, ...flags });
   const mayBeProgramFlag = found.row.usage?.includes("[-- command") && near === undefined;
   const dashes = mayBeProgramFlag ? "; write -- before a command with flags of its own" : "";

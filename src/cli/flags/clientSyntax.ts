@@ -66,11 +66,21 @@ interface Reading {
   readonly table: FlagTable;
 }
 
+export class UnknownFlagError extends UsageError {
+  /** The name without its dashes. */
+  readonly flag: string;
+
+  constructor(flag: string) {
+    super(`unknown flag: --${flag}`);
+    this.flag = flag;
+  }
+}
+
 function readLong(arg: string, remaining: string[], reading: Reading): void {
   const [, name = "", value] = /^--([^=]*)(?:=(.*))?$/s.exec(arg) ?? [];
   if (name === "" || name.startsWith("-")) throw new UsageError(`bad flag syntax: ${arg}`);
   const flag = Object.hasOwn(reading.table, name) ? reading.table[name] : undefined;
-  if (flag === undefined) throw new UsageError(`unknown flag: --${name}`);
+  if (flag === undefined) throw new UnknownFlagError(name);
 
   const text = value ?? (flag.kind === "bool" ? "true" : remaining.shift());
   if (text === undefined) throw new UsageError(`flag needs an argument: --${name}`);

@@ -57,6 +57,7 @@ import {
   type ProtocolVersions,
   parseVersions,
 } from "./protocolVersion.ts";
+import { refusalText, rejectionTexts } from "./rejectionText.ts";
 
 /** Path of the peer endpoint on a member's peer address. */
 export const peerPath = "/quorlet/peer";
@@ -96,8 +97,7 @@ export const protocolHeader = header.protocol;
 /** Describes an error response from a peer or a proxy. */
 export function describeErrorResponse(response: IncomingMessage): string {
   const given = response.headers[rejectionHeader];
-  const reason = typeof given === "string" ? given : "no reason given";
-  return `refused with ${response.statusCode}: ${reason}`;
+  return refusalText(response.statusCode, typeof given === "string" ? given : undefined);
 }
 
 /** The maximum length of a peer's URLs, joined by commas. A longer text is ignored. */
@@ -362,7 +362,7 @@ export function checkResponse(
 ): string | undefined {
   const fault = checkCommonHeaders(headers, self);
   if (fault !== undefined) return fault.reason;
-  if (parseHexId(headers[header.from]) !== peer) return "another member responded";
+  if (parseHexId(headers[header.from]) !== peer) return rejectionTexts.otherResponder;
 
   const status = peerStatus(peer, { ...parseGreeting(headers), peerUrls: [] });
   if (status === "logReplaced") return "the peer lost the data directory with which it joined";
@@ -393,10 +393,10 @@ function checkCommonHeaders(
   }
 
   if (headers[header.cluster] !== self.clusterId.toString(16)) {
-    return rejected(412, "cluster ID mismatch");
+    return rejected(412, rejectionTexts.otherCluster);
   }
   if (parseHexId(headers[header.to]) !== self.id) {
-    return rejected(412, "the request is addressed to another member");
+    return rejected(412, rejectionTexts.otherReceiver);
   }
   return undefined;
 }

@@ -1,12 +1,21 @@
 // Likely causes of connection errors, for the `hint` field of log lines. The first match applies.
 import { signedByTrustedCa } from "../../net/directIssuer.ts";
+import {
+  httpStatusText,
+  lookupTimeoutText,
+  tlsTimeoutText,
+  unusedProxyTexts,
+} from "../../net/errorText.ts";
 import { proxyErrorText } from "../../net/proxyRules.ts";
 import { tunnelErrorText } from "../../net/tunnelUrl.ts";
+import { certificateTexts } from "../tls/certificateRejection.ts";
+import { refusalText, rejectionTexts } from "./rejectionText.ts";
 
 type Hints = readonly (readonly [error: RegExp, hint: string])[];
 
 const untrusted = /unable.to.(verify|get)|self.signed|signature.failure/i;
 export const shortKey = /key too (small|weak)/;
+const unverifiedClient = certificateTexts.unverified("client");
 const outOfDate = /has.expired|not.yet.valid/i;
 /** OpenSSL rejects some valid chains, and the second check needs the certificate's own issuer. */
 const orIntermediate = "; if its root is there already, add the intermediate CA";
@@ -14,15 +23,15 @@ const renewal = "renew the certificate, or correct the system clock";
 
 const atBothEnds: Hints = [
   [
-    /cluster ID mismatch/,
+    new RegExp(rejectionTexts.otherCluster),
     "the members belong to different clusters: --initial-cluster and --initial-cluster-token must be the same on all initial members, and a later member needs --initial-cluster-state=existing",
   ],
   [
-    /addressed to another member|another member responded/,
+    new RegExp(`${rejectionTexts.otherReceiver}|${rejectionTexts.otherResponder}`),
     "the peer URL leads to the wrong member: check the advertised URLs and the routes of any proxy",
   ],
   [
-    /with 426|not a WebSocket upgrade/,
+    new RegExp(`${refusalText(426, "")}|${rejectionTexts.notAnUpgrade}`),
     "a proxy dropped the WebSocket upgrade: it must use HTTP/1.1 and forward the Upgrade and Connection headers",
   ],
   [outOfDate, renewal],
@@ -36,30 +45,33 @@ const atBothEnds: Hints = [
 /** The hints for a member of `init` or `join`, which has no flags for its membership or CAs. */
 const enrolled: Hints = [
   [
-    /cluster ID mismatch/,
+    new RegExp(rejectionTexts.otherCluster),
     "the members belong to different clusters, as after a recovery: stop the members of the previous cluster, move the contents of their data directories aside to keep a copy, and run quorlet join on their hosts",
   ],
   [outOfDate, renewal],
   [
-    new RegExp(`${untrusted.source}|failed to verify client certificate`, "i"),
+    new RegExp(`${untrusted.source}|${unverifiedClient}`, "i"),
     "the members have different CAs, as after a recovery or a rotation: stop the member that has the previous CAs, move the contents of its data directory aside to keep a copy, and run quorlet join on its host",
   ],
 ];
 
 const outgoing: Hints = [
   [
-    /server certificate authentication failed/,
+    new RegExp(certificateTexts.notAllowed("server")),
     "if this is the peer's or its proxy's certificate, add its name to --peer-cert-allowed-cn or --peer-cert-allowed-hostname on every member",
   ],
   [
-    /client certificate: INVALID_PURPOSE/,
+    new RegExp(`${unverifiedClient}: INVALID_PURPOSE`),
     "this member's certificate is only valid for servers: add the extended key usage clientAuth, or set --peer-client-cert-file; if it has that usage, add its direct issuer to --peer-trusted-ca-file on the peer",
   ],
   [
-    /failed to verify client certificate/,
+    new RegExp(unverifiedClient),
     `the peer does not trust this member's CA: add it to --peer-trusted-ca-file on the peer${orIntermediate}`,
   ],
-  [/didn't provide a certificate/, "set --peer-cert-file and --peer-key-file on this member"],
+  [
+    new RegExp(certificateTexts.missing("client")),
+    "set --peer-cert-file and --peer-key-file on this member",
+  ],
   [
     /certificate purpose/,
     "the peer's certificate must have the extended key usage serverAuth; if it does, and has an nsCertType, add its direct issuer to --peer-trusted-ca-file",
@@ -77,14 +89,14 @@ const outgoing: Hints = [
     "the URL requires TLS, but the peer's port does not use it",
   ],
   [
-    /TLS handshake timed out/,
+    new RegExp(tlsTimeoutText),
     "the peer's host is up: a VPN or firewall on the way may drop large packets, so check its MTU, or the peer's process is frozen",
   ],
   [
-    /is ignored without --http-proxy|no proxy is used/,
+    new RegExp(Object.values(unusedProxyTexts).join("|")),
     "the peer is down, or this host can reach it only through a proxy",
   ],
-  [/lookup of \S+ timed out/, "the DNS server does not respond"],
+  [new RegExp(lookupTimeoutText("\\S+")), "the DNS server does not respond"],
   [
     /ECONNREFUSED/,
     "the peer is not running, listens on another address, or a firewall rejects its port",
@@ -94,10 +106,10 @@ const outgoing: Hints = [
     "the peer's host is down or overloaded, or a firewall blocks its port",
   ],
   [/ENOTFOUND|EAI_AGAIN/, "the host name in the peer URL does not resolve"],
-  [/with 50[234]: no reason/, "a proxy responded that it cannot reach the peer"],
-  [/with 404: no reason/, "the peer still runs etcd, or the URL's port or path is wrong"],
+  [new RegExp(refusalText("50[234]")), "a proxy responded that it cannot reach the peer"],
+  [new RegExp(refusalText(404)), "the peer still runs etcd, or the URL's port or path is wrong"],
   [
-    /with \d+: no reason/,
+    new RegExp(refusalText("\\d+")),
     "the response is not from a peer listener: check the URL's port and path",
   ],
   [
@@ -115,7 +127,10 @@ const incoming: Hints = [
     /http request|wrong version number/,
     "this port requires TLS: the remote end must use an https URL",
   ],
-  [/TLS handshake on/, "use https in --listen-peer-urls, or http in the advertised peer URL"],
+  [
+    new RegExp(rejectionTexts.tlsOnPlainPort),
+    "use https in --listen-peer-urls, or http in the advertised peer URL",
+  ],
   [
     /alert (unknown ca|bad certificate)|socket hang up/,
     "unless this was a port check, the remote end rejected this member's certificate: check its CA and subject alternative names (SAN)",
@@ -123,9 +138,11 @@ const incoming: Hints = [
 ];
 
 const joining: Hints = [
-  [/HTTP status 503/, "the member is still starting, or a proxy cannot reach it"],
+  [new RegExp(httpStatusText(503)), "the member is still starting, or a proxy cannot reach it"],
   [
-    /no application protocol|certificate required|wrong version number|packet length too long|HTTP status/,
+    new RegExp(
+      `no application protocol|certificate required|wrong version number|packet length too long|${httpStatusText("")}`,
+    ),
     "the address must be the peer port of a member that init or join started, and a proxy must pass TLS through unless that member has --tunnel",
   ],
   ...outgoing,

@@ -12,6 +12,7 @@ import {
   signersOf,
 } from "../../net/directIssuer.ts";
 import { coversHost } from "../../net/hostNames.ts";
+import { type CertificateRejection, certificateTexts } from "./certificateRejection.ts";
 import { commonNameOf, remoteChain, remoteFields } from "./remoteCertificate.ts";
 import type { TlsFiles } from "./tlsFiles.ts";
 
@@ -53,40 +54,44 @@ export function certificateError(
   files: Pick<TlsFiles, "issuers" | "revocationFault">,
   { allowedCn, allowedHostname, crlFile }: CertificatePolicy,
   remote: RemoteEnd = { purpose: "clientAuth", needsSecondCheck: !socket.authorized },
-): string | undefined {
+): CertificateRejection | undefined {
   const { purpose, needsSecondCheck } = remote;
   const role = purpose === "clientAuth" ? "client" : "server";
   // `authorized` is also true for a resumed TLS 1.3 session that never had a certificate.
   const fields = remoteFields(socket);
-  if (fields === undefined) return `${role} didn't provide a certificate`;
+  if (fields === undefined) return { kind: "holder", reason: certificateTexts.missing(role) };
 
   // Parsing is expensive, and most connections do not need it.
   const parsed = (): X509Certificate => new X509Certificate(fields.raw);
   const fault = needsSecondCheck && checkDirectIssuer(parsed(), files.issuers, purpose);
   const dates = validityDetail(fields);
+  const unverified = (detail: string): CertificateRejection => ({
+    kind: "chain",
+    reason: `${certificateTexts.unverified(role)}: ${detail}${dates}`,
+  });
   if (fault) {
     const cause = describeFault(fault, `${socket.authorizationError}`);
     const reason = cause ? `${socket.authorizationError}` : describeAuthorizationError(socket);
-    return `failed to verify ${role} certificate: ${reason}${cause}${dates}`;
+    return unverified(reason + cause);
   }
   // A resumed session has the verdict of its first handshake.
-  if (dates !== "") return `failed to verify ${role} certificate: CERT_HAS_EXPIRED${dates}`;
+  if (dates !== "") return unverified("CERT_HAS_EXPIRED");
 
   if (crlFile !== undefined) {
     const revocationFault = needsSecondCheck
       ? files.revocationFault(withoutRoots(withSigners(parsed(), files.issuers)))
       : checkRevocation(socket, files);
-    if (revocationFault !== undefined) return revocationFault;
+    if (revocationFault !== undefined) return { kind: "revocationList", reason: revocationFault };
   }
 
   // A caller receives its error, and must not learn the allowed names.
   const notAllowed = (found: string | undefined, allowed: AllowedNames): string =>
     role === "client"
-      ? "client certificate authentication failed"
-      : `server certificate authentication failed: it must have one of the names "${allowed}", but has "${found ?? ""}"`;
+      ? certificateTexts.notAllowed(role)
+      : `${certificateTexts.notAllowed(role)}: it must have one of the names "${allowed}", but has "${found ?? ""}"`;
   const name = commonNameOf(fields.subject);
   if (allowedCn !== undefined && !splitNames(allowedCn).some((one) => one === name)) {
-    return notAllowed(name, allowedCn);
+    return { kind: "holder", reason: notAllowed(name, allowedCn) };
   }
   if (allowedHostname === undefined) return undefined;
 
@@ -96,11 +101,13 @@ export function certificateError(
   if (!needsSecondCheck && hosts.some((host) => matchesInOpenssl(certificate, host))) {
     return undefined;
   }
-  const error = notAllowed(certificate.subjectAltName, allowedHostname);
-  if (!hosts.some((host) => coversHost(certificate.subjectAltName, host))) return error;
+  const reason = notAllowed(certificate.subjectAltName, allowedHostname);
+  if (!hosts.some((host) => coversHost(certificate.subjectAltName, host))) {
+    return { kind: "holder", reason };
+  }
 
   const linkFault = checkEachLink(remoteChain(socket), files.issuers, purpose);
-  return linkFault && error + describeFault(linkFault);
+  return linkFault && { kind: "holder", reason: reason + describeFault(linkFault) };
 }
 
 /** The certificate, the trusted CAs whose keys have signed it, and so on for each of those. */

@@ -33,6 +33,9 @@ interface Rejection {
   readonly isOfChain: boolean;
 }
 
+/** The server has rejected the chain of the client's certificate. */
+class ChainError extends Error {}
+
 /** @returns undefined if a peer would accept the member in both directions. */
 export async function checkOwnPeerCertificate(
   settings: PeerTlsSettings,
@@ -54,12 +57,8 @@ export async function checkOwnPeerCertificate(
   // The server's certificate has been checked, and must not hide a fault of the client's.
   const unverified = { ...tls.callOptions(), rejectUnauthorized: false, admit: () => undefined };
   await shakeHands(tls, host, unverified, "server").catch((error) => {
-    const reason = errorMessage(error);
-    rejections.push({
-      file: clientCertFile,
-      reason,
-      isOfChain: reason.startsWith("failed to verify"),
-    });
+    const isOfChain = error instanceof ChainError;
+    rejections.push({ file: clientCertFile, reason: errorMessage(error), isOfChain });
   });
   if (rejections.length === 0) return undefined;
 
@@ -116,9 +115,9 @@ async function shakeHands(
   const accepted = new Promise<unknown>((resolve, reject) => {
     const server = createServer(gate.serverOptions, resolve).on("tlsClientError", reject);
     server.on("secureConnection", (socket) => socket.on("error", reject));
-    gate.guard(server, (socket, reason) => {
+    gate.guard(server, (socket, { kind, reason }) => {
       socket.on("error", reject);
-      reject(new Error(reason));
+      reject(kind === "chain" ? new ChainError(reason) : new Error(reason));
     });
     server.emit("connection", serverEnd);
   });

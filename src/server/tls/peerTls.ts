@@ -84,7 +84,7 @@ export class PeerTls {
       listIssuers: () => issuers,
       admit: (socket, needsSecondCheck) => {
         this.gate.refresh();
-        return this.gate.admit(socket, { purpose: "serverAuth", needsSecondCheck });
+        return this.gate.admit(socket, { purpose: "serverAuth", needsSecondCheck })?.reason;
       },
       // The option is explicit, so that NODE_TLS_REJECT_UNAUTHORIZED has no effect.
       ...(this.#hasTrustedCa && { rejectUnauthorized: true }),

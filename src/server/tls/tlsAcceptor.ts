@@ -15,6 +15,7 @@ import {
   type RemoteEnd,
   requiresClientCert,
 } from "./certificatePolicy.ts";
+import type { CertificateRejection } from "./certificateRejection.ts";
 import type { TlsLimits } from "./cipherSuites.ts";
 import type { OpenConnections } from "./openConnections.ts";
 import { commonNameOf, readRemoteCertificate } from "./remoteCertificate.ts";
@@ -100,7 +101,8 @@ export class TlsAcceptor {
    */
   guard(
     server: Server,
-    close: (socket: TLSSocket, reason: string) => void = (socket) => socket.destroy(),
+    close: (socket: TLSSocket, rejection: CertificateRejection) => void = (socket) =>
+      socket.destroy(),
     isExempt?: (socket: TLSSocket) => boolean,
   ): void {
     let { generation } = this.#files;
@@ -125,7 +127,7 @@ export class TlsAcceptor {
         return;
       }
 
-      this.warn(socket, fault);
+      this.warn(socket, fault.reason);
       close(socket, fault);
     });
   }
@@ -134,13 +136,14 @@ export class TlsAcceptor {
    * The one decision about the remote certificate, whichever side has opened the connection.
    * @returns why the socket must be closed. It is also closed later if `connections` rejects it.
    */
-  admit(socket: TLSSocket, remote?: RemoteEnd): string | undefined {
+  admit(socket: TLSSocket, remote?: RemoteEnd): CertificateRejection | undefined {
     if (this.#rules === undefined) return undefined;
     const error = certificateError(socket, this.#files, this.#rules, remote);
     if (error !== undefined) return error;
 
     this.#files.limitSessions(socket);
-    return this.#connections?.admit(socket);
+    const reason = this.#connections?.admit(socket);
+    return reason === undefined ? undefined : { kind: "holder", reason };
   }
 
   /** Logs a rejected connection. The log is rate-limited, since any caller can cause one. */

@@ -20,7 +20,9 @@ test("both ends report the dates of an expired certificate and their own time", 
   const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const reason = new Promise<string | undefined>((resolve) => {
     server.on("secureConnection", (socket) => {
-      resolve(certificateError(socket, { issuers: [], revocationFault: () => undefined }, {}));
+      resolve(
+        certificateError(socket, { issuers: [], revocationFault: () => undefined }, {})?.reason,
+      );
       socket.destroy();
     });
   });

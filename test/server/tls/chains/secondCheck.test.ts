@@ -17,8 +17,10 @@ function callWith(
 ): Promise<string | undefined> {
   const revocationFault = (shown: Chain["presented"]): string | undefined =>
     shown.some(({ serialNumber }) => serialNumber === revokedSerial) ? "revoked" : undefined;
-  return withCaller(chain, (socket) =>
-    certificateError(socket, { issuers: chain.trusted, revocationFault }, policy),
+  return withCaller(
+    chain,
+    (socket) =>
+      certificateError(socket, { issuers: chain.trusted, revocationFault }, policy)?.reason,
   );
 }
 
