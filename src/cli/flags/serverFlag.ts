@@ -15,6 +15,18 @@ export interface ServerFlag extends Flag {
    * have this property: there, the last value replaces the others, also in lists of allowed names.
    */
   readonly repeatable?: true;
+  /** The whole value is a path. `init` and `join` store it as an absolute one. */
+  readonly isPath?: true;
+  /** The value lists the names that a certificate may have, so an empty one deserves a warning. */
+  readonly isAllowList?: true;
+  /** It should be equal on all members, so the printed command to join repeats it. */
+  readonly isShared?: true;
+  /**
+   * What `init` and `join` do with the flag, other than storing it for later starts.
+   * - `refused`: it would replace their certificates or membership.
+   * - `transient`: it applies to one start.
+   */
+  readonly inSetup?: "refused" | "transient";
   /** Converts the value to a server setting. Other flags are read by code in cli/serve. */
   readonly sets?: (value: never) => Overrides<ServerSettings>;
 }
@@ -47,6 +59,10 @@ export const list = (fallback: string, help: string): ServerFlag => ({
   fallback,
 });
 
+export const path = (help: string): ServerFlag => ({ ...flag("", help), isPath: true });
+
+export const allowList = (help: string): ServerFlag => ({ ...list("", help), isAllowList: true });
+
 /** A list whose items may also be given with one flag each. */
 export const repeatableList = (help: string): ServerFlag => ({
   ...list("", help),
@@ -62,12 +78,10 @@ export function choice<const Choices extends readonly [string, ...string[]]>(
 }
 
 /** Adds the same properties to several flags. */
-export const marked = (mark: Partial<ServerFlag>, flags: ServerFlagTable): ServerFlagTable =>
-  Object.fromEntries(Object.entries(flags).map(([name, one]) => [name, { ...one, ...mark }]));
-
-/** @returns the key in the table for a name that the user wrote, without its dashes. */
-export function resolveFlag(written: string, flags: ServerFlagTable): string | undefined {
-  if (Object.hasOwn(flags, written)) return written;
-  const name = written.replace(/^experimental-/, "");
-  return flags[name]?.experimental ? name : undefined;
+export function marked<Name extends string>(
+  mark: Partial<ServerFlag>,
+  flags: Readonly<Record<Name, ServerFlag>>,
+): Readonly<Record<Name, ServerFlag>> {
+  const rows = Object.entries<ServerFlag>(flags).map(([name, one]) => [name, { ...one, ...mark }]);
+  return Object.fromEntries(rows);
 }

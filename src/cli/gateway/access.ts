@@ -47,7 +47,7 @@ function readTlsFlags(settings: Settings): TlsFlags {
   }
   if (!settings.isSet("credentials")) return flags;
 
-  const other = ["cacert", "cert"].find((name) => settings.isSet(name));
+  const other = (["cacert", "cert"] as const).find((name) => settings.isSet(name));
   if (other !== undefined) throw usageError(`--${other} cannot be used with --credentials`);
   const { cacert, cert, key } = directoryFlags(settings.text("credentials"), "");
   return { ...flags, cacert, cert, key };

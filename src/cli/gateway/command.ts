@@ -6,6 +6,7 @@ import { startGateway } from "../../gateway/start.ts";
 import { isWildcard } from "../../gateway/upstreams.ts";
 import { setDefaultProxy } from "../../net/proxyRules.ts";
 import { type Address, addressText, parseAddress } from "../../server/host/listeners/address.ts";
+import { flagNames } from "../flags/flagName.ts";
 import { parseLine, splitOperands, usageError } from "../flags/serverSyntax.ts";
 import { serveHealthSocket } from "../image/healthSocket.ts";
 import { readHttpProxy } from "../serve/httpProxy.ts";
@@ -64,7 +65,9 @@ export function parseGatewayLine(args: readonly string[]): Settings {
   }
 
   // After an unset variable in a script, the default endpoint could lead to another cluster.
-  const sources = ["endpoints", "credentials", "discovery-srv"].filter((name) => given.has(name));
+  const sources = (["endpoints", "credentials", "discovery-srv"] as const).filter((name) =>
+    given.has(name),
+  );
   if (sources.length > 0 && sources.every((name) => given.get(name) === "")) {
     throw usageError(`--${sources[0]} must not be empty`);
   }
@@ -76,7 +79,7 @@ export function parseGatewayLine(args: readonly string[]): Settings {
   readLine(settings, given);
   settings.validate();
 
-  const unused = Object.keys(observerFlags).find((name) => settings.isSet(name));
+  const unused = flagNames(observerFlags).find((name) => settings.isSet(name));
   if (unused !== undefined && !settings.bool("follow")) {
     throw usageError(`--${unused} requires --follow, since clients bring their own credentials`);
   }

@@ -40,7 +40,7 @@ export async function findUpstreams(
 
   const hasTls =
     hasCredentials ||
-    ["cacert", "cert"].some((name) => settings.isSet(name)) ||
+    (["cacert", "cert"] as const).some((name) => settings.isSet(name)) ||
     !settings.bool("insecure-transport");
   return names.map((name) => parseUpstream(name, hasTls));
 }

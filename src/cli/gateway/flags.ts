@@ -2,7 +2,7 @@
 import { flag, list, repeatableList, type ServerFlagTable } from "../flags/serverFlag.ts";
 
 /** With these flags of the client commands, the gateway connects to the members for --follow. */
-export const observerFlags: ServerFlagTable = {
+export const observerFlags = {
   cacert: flag("", "with --follow: CA file for verifying the members"),
   cert: flag("", "with --follow: the gateway's own client certificate"),
   key: flag("", "with --follow: private key file for --cert"),
@@ -11,9 +11,9 @@ export const observerFlags: ServerFlagTable = {
   "auth-jwt-token": flag("", "with --follow: JWT to use instead of a user"),
   "insecure-skip-tls-verify": flag(false, "with --follow: do not verify the members"),
   "insecure-transport": flag(true, "with --follow: observe HOST:PORT without TLS"),
-};
+} satisfies ServerFlagTable;
 
-export const gatewayFlags: ServerFlagTable = {
+export const gatewayFlags = {
   endpoints: { ...repeatableList("member addresses or tunnel URLs"), fallback: "127.0.0.1:2379" },
   "listen-addr": flag("127.0.0.1:23790", "HOST:PORT on which to accept clients"),
   "retry-delay": flag("1m", "how long a failed endpoint is tried only after the others"),
@@ -29,4 +29,4 @@ export const gatewayFlags: ServerFlagTable = {
   "listen-metrics-urls": list("", "http URLs on which to serve /metrics, /readyz and /livez"),
   follow: flag(false, "observe the members, and move clients away from one that cannot serve"),
   ...observerFlags,
-};
+} satisfies ServerFlagTable;

@@ -10,6 +10,7 @@ import { errorCode } from "../../base/builtins.ts";
 import { ConfigError } from "../../base/configError.ts";
 import { inspectDataDir, isInUse, pkiName } from "../../storage/directory/dataDir.ts";
 import { serviceDataDir } from "../connection/target.ts";
+import type { FlagName } from "../flags/flagName.ts";
 import type { Settings } from "../serve/settings.ts";
 import { type Container, findMount, isImage } from "./container.ts";
 
@@ -33,7 +34,7 @@ export function withoutImageDefault(environment: NodeJS.ProcessEnv): NodeJS.Proc
  *   another directory has data.
  */
 export async function chooseDirectories(settings: Settings, container: Container): Promise<void> {
-  const set = (flag: string, text: string): void =>
+  const set = (flag: FlagName, text: string): void =>
     settings.set(flag, { text, source: settings.sourceOf(flag) });
 
   const isDefault = !settings.isSet("data-dir");
@@ -86,7 +87,7 @@ export function etcdPaths({ root, workingDirectory }: Container, path: string): 
 
 interface Choice {
   readonly container: Container;
-  readonly flag: string;
+  readonly flag: FlagName;
   /** The directory that applies without etcd's volumes. */
   readonly own: string;
   readonly etcdDirectories: readonly string[];

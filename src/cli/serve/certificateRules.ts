@@ -1,9 +1,10 @@
 // The settings that restrict the certificates of callers, and their spellings.
 
+import type { FlagName } from "../flags/flagName.ts";
 import { parseBool } from "../flags/values.ts";
 
 /** The flags of one port. */
-export type PortFlags = Readonly<typeof clientFlags>;
+export type PortFlags = Readonly<Record<keyof typeof clientFlags, FlagName>>;
 
 export const clientFlags = {
   listen: "listen-client-urls",
@@ -14,7 +15,7 @@ export const clientFlags = {
   crlFile: "client-crl-file",
   allowedHostname: "client-cert-allowed-hostname",
   allowedCn: "client-cert-allowed-cn",
-};
+} as const;
 
 export const peerFlags: PortFlags = {
   listen: "listen-peer-urls",
@@ -36,18 +37,18 @@ const spellings = [
   ["allowedCn", /allowedcns?$/],
 ] as const;
 
-export const rulesOf = (port: PortFlags): readonly string[] =>
+export const rulesOf = (port: PortFlags): readonly FlagName[] =>
   spellings.map(([rule]) => port[rule]);
 
 /** The rules that make a port require a certificate, and limit which ones it admits. */
-export const limitsOf = (port: PortFlags): readonly string[] => [
+export const limitsOf = (port: PortFlags): readonly FlagName[] => [
   port.caFile,
   port.allowedHostname,
   port.allowedCn,
 ];
 
 /** Returns the flags of which each puts a rule in force. */
-export function listEnforcers(flag: string): readonly string[] {
+export function listEnforcers(flag: FlagName): readonly FlagName[] {
   const port = [clientFlags, peerFlags].find(({ certAuth }) => certAuth === flag);
   return port === undefined ? [flag] : [flag, ...limitsOf(port)];
 }
@@ -60,7 +61,7 @@ export const asksForSomething = (text: string): boolean => text !== "" && parseB
  * @param name a variable without its prefix, or a key after its sections.
  * @returns the flag of the rule.
  */
-export function findIntendedRule(name: string): string | undefined {
+export function findIntendedRule(name: string): FlagName | undefined {
   const lastPart = name.toLowerCase().replace(/^.*\.|[-_]/g, "");
   const [rule] = spellings.find(([, pattern]) => pattern.test(lastPart)) ?? [];
   const port = /peer/i.test(name) ? peerFlags : clientFlags;

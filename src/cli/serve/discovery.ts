@@ -4,6 +4,7 @@
 import { ConfigError } from "../../base/configError.ts";
 import type { RegistryAddress } from "../../cluster/registry.ts";
 import type { SrvQuery } from "../../cluster/srvDiscovery.ts";
+import type { FlagName } from "../flags/flagName.ts";
 import type { Settings } from "./settings.ts";
 
 export interface Discovery {
@@ -43,7 +44,7 @@ function readRegistry(settings: Settings): RegistryAddress | undefined {
 }
 
 function readTls(settings: Settings): RegistryAddress["tls"] {
-  const file = (flag: string): string | undefined => settings.text(flag) || undefined;
+  const file = (flag: FlagName): string | undefined => settings.text(flag) || undefined;
   const caFile = file("discovery-cacert");
   const certFile = file("discovery-cert");
   const keyFile = file("discovery-key");

@@ -31,7 +31,9 @@ export async function autojoinMember(local: LocalMember, line: SetupLine): Promi
   const group = readGroup(settings);
   // Invalid flags must be reported before the wait for other members.
   const { peerUrls } = validateFlags(local, line).member.urls;
-  const conflict = ["wal-dir", "force-new-cluster", "arbiter"].find((flag) => settings.isSet(flag));
+  const conflict = (["wal-dir", "force-new-cluster", "arbiter"] as const).find((flag) =>
+    settings.isSet(flag),
+  );
   if (conflict !== undefined) {
     throw usageError(`${settings.sourceOf(conflict)} cannot be used with autojoin`);
   }

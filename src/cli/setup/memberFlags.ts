@@ -4,6 +4,7 @@ import { resolve } from "node:path";
 import { parseAddress } from "../../server/host/listeners/address.ts";
 import { httpsUrl, listenHost, parseHost } from "../../setup/hostName.ts";
 import type { Flags, MemberConfig } from "../../setup/setupRecord.ts";
+import { type FlagName, flagEntries, flagNames } from "../flags/flagName.ts";
 import { usageError } from "../flags/serverSyntax.ts";
 import { splitCommaList } from "../flags/values.ts";
 import { serverFlags } from "../serve/flags.ts";
@@ -11,12 +12,6 @@ import { isStream } from "../serve/logging.ts";
 import type { Settings } from "../serve/settings.ts";
 import { lifetimeMs, required, type SetupLine } from "./setupLine.ts";
 import { readTunnel } from "./tunnelFlag.ts";
-
-/** Flags that would replace the generated certificates or membership. */
-const conflicting =
-  /^(config-file|initial-cluster.*|discovery.*|from-etcd|(peer-)?(auto-tls|client-cert-auth|(cert|key|trusted-ca)-file)|peer-client-(cert|key)-file)$/;
-/** These apply to one start. The data directory itself records the location of the log. */
-const transient = new Set(["data-dir", "wal-dir", "force-new-cluster"]);
 
 const otherPorts =
   "(use --peer-port PORT to listen on another port, --tunnel https://HOST behind an HTTP proxy, or --initial-advertise-peer-urls https://HOST:PORT behind a TCP proxy)";
@@ -29,23 +24,23 @@ interface MemberFlags {
 
 export function memberFlags({ given, settings }: SetupLine): MemberFlags {
   // The --key-file of `init` and `autojoin` is the key of a backup.
-  const isBackupKey = (flag: string): boolean =>
+  const isBackupKey = (flag: FlagName): boolean =>
     flag === "key-file" && Boolean(given.get(flag)) && settings.flag(flag) !== serverFlags[flag];
-  const setFlags = Object.keys(serverFlags).filter(
+  const setFlags = flagNames(serverFlags).filter(
     (flag) => settings.isSet(flag) && !isBackupKey(flag),
   );
-  const conflict = setFlags.find((flag) => conflicting.test(flag));
+  const conflict = setFlags.find((flag) => serverFlags[flag]?.inSetup === "refused");
   if (conflict !== undefined) {
     throw usageError(
       `${settings.sourceOf(conflict)} cannot be used with init or join, which configure certificates and membership`,
     );
   }
 
-  const readValues = (flags: readonly string[]): Flags =>
+  const readValues = (flags: readonly FlagName[]): Flags =>
     Object.fromEntries(flags.map((flag) => [flag, settings.text(flag)]));
   const line = { ...defaults(settings), ...readValues(setFlags.filter((flag) => given.get(flag))) };
-  const stored = Object.entries({ ...readValues(setFlags), ...line })
-    .filter(([flag]) => !transient.has(flag))
+  const stored = flagEntries({ ...readValues(setFlags), ...line })
+    .filter(([flag]) => serverFlags[flag]?.inSetup !== "transient")
     .map(([flag, text]) => [flag, withAbsolutePaths(flag, text)]);
 
   return {
@@ -59,8 +54,8 @@ export function memberFlags({ given, settings }: SetupLine): MemberFlags {
 }
 
 /** A later start may have another working directory. */
-function withAbsolutePaths(flag: string, text: string): string {
-  if (flag.endsWith("-file")) return resolve(text);
+function withAbsolutePaths(flag: FlagName, text: string): string {
+  if (serverFlags[flag]?.isPath) return resolve(text);
   if (flag === "access-log") return text === "stdout" ? text : resolve(text);
   if (flag === "log-outputs") {
     return splitCommaList(text)
@@ -97,7 +92,7 @@ function defaults(settings: Settings): Flags {
   };
 }
 
-function checkHost(settings: Settings, flag: string, text: string): string {
+function checkHost(settings: Settings, flag: FlagName, text: string): string {
   const host = parseHost(text);
   if (host !== undefined) return host;
 

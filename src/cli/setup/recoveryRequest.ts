@@ -4,6 +4,7 @@ import { resolve } from "node:path";
 import { isRangeError } from "../../base/builtins.ts";
 import { parsePointInTime } from "../../base/time/pointInTime.ts";
 import type { RecoveryRequest } from "../../setup/recoveryRequest.ts";
+import { type FlagName, flagEntries, flagNames } from "../flags/flagName.ts";
 import { usageError } from "../flags/serverSyntax.ts";
 import { Settings } from "../serve/settings.ts";
 import { autojoinRecoveryFlags, recoveryFlags, recoveryVariables } from "./recoveryFlags.ts";
@@ -15,7 +16,7 @@ export function initRecovery(line: SetupLine): RecoveryRequest | undefined {
 
   // An unset variable in a script must not result in an empty cluster.
   if (line.given.has("from-backup")) throw usageError("--from-backup must not be empty");
-  const other = Object.keys(recoveryFlags).find((flag) => settings.isSet(flag));
+  const other = flagNames(recoveryFlags).find((flag) => settings.isSet(flag));
   if (other === "key-file") {
     throw usageError("--key-file cannot be used with init, except as the key of --from-backup");
   }
@@ -45,14 +46,14 @@ export function autojoinRecovery(
 /** These are separate from the server's settings, where ETCD_KEY_FILE is a certificate's key. */
 function recoverySettings({ given }: SetupLine, environment: NodeJS.ProcessEnv): Settings {
   const settings = new Settings(autojoinRecoveryFlags);
-  for (const [flag, variable] of Object.entries(recoveryVariables)) {
+  for (const [flag, variable] of flagEntries(recoveryVariables)) {
     settings.set(flag, { text: environment[variable] ?? "", source: variable });
     settings.set(flag, { text: given.get(flag) ?? "", source: `--${flag}` });
   }
   return settings;
 }
 
-const optionalInteger = (settings: Settings, flag: string): number | undefined =>
+const optionalInteger = (settings: Settings, flag: FlagName): number | undefined =>
   settings.isSet(flag) ? settings.integer(flag) : undefined;
 
 function readRequest(settings: Settings): RecoveryRequest {
@@ -66,7 +67,9 @@ function readRequest(settings: Settings): RecoveryRequest {
   const isDrill = settings.bool("drill");
   const selection = [
     URL.canParse(location) ? location.replace(/\/+$/, "") : resolve(location),
-    ...["to-time", "to-revision", "period", "newest-period"].map((flag) => settings.text(flag)),
+    ...(["to-time", "to-revision", "period", "newest-period"] as const).map((flag) =>
+      settings.text(flag),
+    ),
   ];
   if (isDrill) selection.push("drill");
 

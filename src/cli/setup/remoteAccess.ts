@@ -1,12 +1,13 @@
 // Chooses between --data-dir and a connection for `credentials`, and loads the client on demand.
 import { withCredentials } from "../connection/target.ts";
+import { flagNames } from "../flags/flagName.ts";
 import { usageError } from "../flags/serverSyntax.ts";
 import { connectionFlags } from "./commandTable.ts";
 import type { RemoteCredentials } from "./remoteCredentials.ts";
 import type { SetupLine } from "./setupLine.ts";
 
 const connectionFlagIn = ({ given }: SetupLine): string | undefined =>
-  Object.keys(connectionFlags).find((one) => given.has(one));
+  flagNames(connectionFlags).find((one) => given.has(one));
 
 /** As for other commands, a data directory overrides the variables of a connection. */
 export const usesDataDir = (line: SetupLine): boolean =>

@@ -136,7 +136,9 @@ export async function runSetup(
 }
 
 const namesCluster = (given: SetupLine["given"]): boolean =>
-  ["endpoints", "discovery-srv", "credentials", "data-dir"].some((flag) => given.has(flag));
+  (["endpoints", "discovery-srv", "credentials", "data-dir"] as const).some((flag) =>
+    given.has(flag),
+  );
 
 function resolveCommandName(word: string, { operands: [second], given }: SetupLine): SetupName {
   const name = `${word} ${second}`;

@@ -1,5 +1,6 @@
 // Parses the command line of a setup command, whose operands may stand between its flags.
 import { yearMs } from "../../server/tls/issue.ts";
+import type { FlagName } from "../flags/flagName.ts";
 import { parseLine, splitOperands, usageError } from "../flags/serverSyntax.ts";
 import { flagsOfCommand } from "../serve/commandFlags.ts";
 import { printWarning } from "../serve/print.ts";
@@ -8,7 +9,7 @@ import { flagOfVariable, readLine, Settings } from "../serve/settings.ts";
 export interface SetupLine {
   readonly operands: readonly string[];
   /** The flags on the line itself. */
-  readonly given: ReadonlyMap<string, string>;
+  readonly given: ReadonlyMap<FlagName, string>;
   /** The flags together with the server's ETCD_ variables. */
   readonly settings: Settings;
 }
@@ -32,12 +33,12 @@ export function parseSetupLine(
   return { operands, given, settings };
 }
 
-export function required(settings: Settings, flag: string): string {
+export function required(settings: Settings, flag: FlagName): string {
   if (settings.isSet(flag)) return settings.text(flag);
   throw usageError(`--${flag} is required`);
 }
 
-export function lifetimeMs(settings: Settings, flag: string, secondsMin = 1): number {
+export function lifetimeMs(settings: Settings, flag: FlagName, secondsMin = 1): number {
   const ms = settings.durationMs(flag);
   if (ms >= 1000 * secondsMin && ms <= 100 * yearMs) return ms;
   throw settings.invalid(flag, `a duration from ${secondsMin}s to 876000h`);

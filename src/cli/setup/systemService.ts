@@ -144,7 +144,9 @@ async function checkService(line: SetupLine): Promise<void> {
     );
   }
 
-  const unstored = ["force-new-cluster", "wal-dir"].find((flag) => line.settings.isChanged(flag));
+  const unstored = (["force-new-cluster", "wal-dir"] as const).find((flag) =>
+    line.settings.isChanged(flag),
+  );
   if (unstored !== undefined) {
     throw usageError(`--${unstored} is not stored: pass it in DAEMON_ARGS in ${environmentFile}`);
   }

@@ -4,6 +4,7 @@ import { mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
+import type { FlagName } from "../../../src/cli/flags/flagName.ts";
 import { type Container, parseMounts } from "../../../src/cli/image/container.ts";
 import { chooseDirectories, withoutImageDefault } from "../../../src/cli/image/directories.ts";
 import { outsideVolume } from "../../../src/cli/image/warnings.ts";
@@ -40,7 +41,7 @@ function containerOf({ volumes = [], files = [], workingDirectory = own }: Situa
 }
 
 /** @returns the flag's value followed by the warnings, or the error. */
-async function outcomeOf(situation: Situation, flag = "data-dir"): Promise<string> {
+async function outcomeOf(situation: Situation, flag: FlagName = "data-dir"): Promise<string> {
   const { line = "", configFile, variables } = situation;
   const container = containerOf(situation);
   const settings = gatherSettings({
