@@ -211,7 +211,7 @@ const writers: Readonly<Record<string, readonly ((directory: string) => unknown)
   "the trust state and its journal": [
     (at) => writeTrust(join(at, "trust.json"), emptyTrust),
     (at) => appendToJournal(join(at, "trust.json"), [renewal]),
-    (at) => appendToJournal(join(at, "trust.json"), [renewal]),
+    (at) => appendToJournal(join(at, "trust.json"), [{ name: "ann", untilMs: 1, generation: 1 }]),
     (at) => writeTrust(join(at, "trust.json"), emptyTrust),
   ],
   "join tokens and their revocations": [false, true].map(
