@@ -202,6 +202,43 @@ for (const { name, skip, start } of servers) {
     });
   });
 
+  test(`${name}: a revert of one revision restores more than one transaction can hold`, {
+    skip,
+  }, async () => {
+    await using server = await start();
+    using client = connect(server.endpoints);
+    const puts = Array.from({ length: 100 }, (_, at) => op.put(`app/small${at}`, `${at}`));
+    await client
+      .txn()
+      .then(...puts)
+      .commit();
+    for (const digit of "123") await client.put(`app/large${digit}`, digit.repeat(1_400_000));
+    const expected = await valuesOf(client);
+
+    const { header } = await client.delete(range);
+    const counts = await client.revert(range, { onlyRevision: header.revision });
+
+    assert.deepEqual(counts, { put: 103, deleted: 0, kept: 0, skipped: 0 });
+    assert.deepEqual(await valuesOf(client), expected);
+  });
+
+  test(`${name}: a revert of a lease's revocation needs includeLeased, and restores no lease`, {
+    skip,
+  }, async () => {
+    await using server = await start();
+    using client = connect(server.endpoints);
+    const lease = await client.lease({ ttl: 600 });
+    const { header } = await client.put("app/leased", "1", { lease: lease.id });
+    await lease.revoke();
+    const onlyRevision = header.revision + 1;
+
+    assert.equal((await client.revert(range, { onlyRevision })).skipped, 1);
+    assert.deepEqual(await valuesOf(client), {});
+
+    await client.revert(range, { onlyRevision, includeLeased: true });
+    assert.equal((await client.get("app/leased"))?.lease, 0n);
+  });
+
   test(`${name}: a revert of one revision needs it and the one before`, { skip }, async () => {
     await using server = await start();
     using client = connect(server.endpoints);
