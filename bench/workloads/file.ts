@@ -4,6 +4,7 @@ import { basename } from "node:path";
 import { type Document, isMap, isNode, LineCounter, parseDocument, visit } from "yaml";
 import { readTextFile } from "../../src/base/text/textFile.ts";
 import { parseDuration } from "../../src/base/time/duration.ts";
+import { size as sizeType } from "../../src/protocol/config/values.ts";
 import { builtInWorkloads } from "./builtIn.ts";
 import {
   distributions,
@@ -97,12 +98,12 @@ function parseKeySet(field: Field): KeySetSpec {
   field.allow(["count", "valueSize", "distribution", "watchers", "prevKv"]);
   const size = field.get("valueSize", 256);
   const isRange = Array.isArray(size.value) && size.value.length === 2;
-  const min = (isRange ? size.get("0") : size).integer(valueBytesMin, valueBytesMax);
+  const min = (isRange ? size.get("0") : size).bytes(valueBytesMin, valueBytesMax);
 
   return {
     name: field.name,
     count: field.get("count", 10_000).integer(1, keysMax),
-    valueSize: [min, isRange ? size.get("1").integer(min, valueBytesMax) : min],
+    valueSize: [min, isRange ? size.get("1").bytes(min, valueBytesMax) : min],
     distribution: field.get("distribution", "uniform").oneOf(distributions),
     watchers: field.get("watchers", 0).integer(0, watchersMax),
     prevKv: field.get("prevKv", false).oneOf([true, false]),
@@ -187,6 +188,14 @@ class Field {
   integer(min: number, max: number): number {
     const value = this.number(min, max);
     return Number.isInteger(value) ? value : this.#expected("an integer");
+  }
+
+  bytes(min: number, max: number): number {
+    if (typeof this.value !== "string") return this.integer(min, max);
+
+    const bytes = sizeType.parse(this.value);
+    if (bytes !== undefined && bytes >= min && bytes <= max) return bytes;
+    return this.#expected(`a size from ${min} to ${max} bytes, such as 256 or 2kB`);
   }
 
   optionalDuration(): number | undefined {
