@@ -51,5 +51,8 @@ test("the directory of a server without keys is rejected, unless a flag asks for
 
 test("the plain help describes the main commands, and names the others in a second list", () => {
   const { stdout } = spawnSync(process.execPath, [serverEntry, "bench", "--help"]);
-  assert.match(`${stdout}`, /^ {2}put .*^Specialized commands:.* stm,.* scale-keys,/ms);
+  assert.match(
+    `${stdout}`,
+    /^ {2}put .*^Specialized commands:.* stm,.*^For Quorlet's maintainers:\s+suite,.* scale-keys,/ms,
+  );
 });
