@@ -1,6 +1,13 @@
 // Compares two sides: the medians and the ratios of each row that both have.
 import { classifyFailure } from "./failures.ts";
-import { computeSpread, pairedRatio, pairedRoundsMin, type Ratio, unpairedRatio } from "./ratio.ts";
+import {
+  computeSpread,
+  pairedRatio,
+  pairedRoundsMin,
+  type Ratio,
+  type Round,
+  unpairedRatio,
+} from "./ratio.ts";
 import { digits } from "./report/table.ts";
 import {
   type BenchResult,
@@ -10,6 +17,7 @@ import {
   unitsOf,
 } from "./result.ts";
 import { type Difference, findDifferences } from "./settings.ts";
+import { serverOf } from "./sides.ts";
 import { isExistingCluster } from "./targets/setup.ts";
 
 export interface RowComparison {
@@ -22,6 +30,7 @@ export interface RowComparison {
   readonly hasOneCluster: boolean;
   readonly differences: readonly Difference[];
 
+  /** A figure that has a ratio is its dividend or divisor, which is not always the median. */
   readonly first: RowMedians;
   readonly second: RowMedians;
 
@@ -64,7 +73,7 @@ export function formatMedian(medians: RowMedians, ratio: RatioName): string {
   return `${digits(medians[name])} ${ratio === "perSec" ? medians.rateUnit : unit}`;
 }
 
-type Figure = (result: BenchResult) => number | undefined;
+export type Figure = (result: BenchResult) => number | undefined;
 
 /** Fewer bytes per operation are background work during a load that only reads. */
 const writtenBytesMin = 16;
@@ -79,6 +88,11 @@ export const figures = {
       ? undefined
       : server?.writtenBytes,
 };
+
+export const operationFigure =
+  (name: string, percentile: "p50" | "p99"): Figure =>
+  ({ operations }) =>
+    operations?.find((one) => one.name === name)?.latencyMs[percentile];
 
 /** Compares the rows that both sides have, in the order of the first. Runs are paired by index. */
 export function comparisons(
@@ -102,6 +116,24 @@ function comparison(
 ): RowComparison {
   const pairs = Math.min(first.length, second.length);
   const ratio = (figure: Figure): Ratio | undefined => computeRatio(first, second, figure);
+  const ratios = {
+    perSec: ratio(figures.perSec),
+    p50: ratio(figures.p50),
+    p99: ratio(figures.p99),
+    cpu: ratio(figures.cpuUs),
+    memory: ratio(({ server }) => server?.[memory]),
+    written: ratio(figures.writtenBytes),
+  };
+
+  const summarize = (runs: readonly BenchResult[], part: "dividend" | "divisor"): RowMedians => {
+    const medians = { ...computeMedians(runs, memory) };
+    for (const name of Object.keys(ratios) as RatioName[]) {
+      const [figure] = mediansByRatio[name];
+      medians[figure] = ratios[name]?.[part] ?? medians[figure];
+    }
+    return medians;
+  };
+
   return {
     row,
     pairs,
@@ -114,14 +146,9 @@ function comparison(
     get differences() {
       return findDifferences(first, second);
     },
-    first: computeMedians(first, memory),
-    second: computeMedians(second, memory),
-    perSec: ratio(figures.perSec),
-    p50: ratio(figures.p50),
-    p99: ratio(figures.p99),
-    cpu: ratio(figures.cpuUs),
-    memory: ratio(({ server }) => server?.[memory]),
-    written: ratio(figures.writtenBytes),
+    first: summarize(first, "dividend"),
+    second: summarize(second, "divisor"),
+    ...ratios,
   };
 }
 
@@ -150,18 +177,22 @@ export function computeRatio(
     round === second[at].round &&
     machine.date === second[at].machine.date;
   const roundsMin = first.every(ranAtOnce) ? 2 : pairedRoundsMin;
-  const isPaired =
+  const hasRounds =
     first.length >= roundsMin && first.length === second.length && first.every(tookTurns);
+  // Each point of a list is shown once, with its medians, which must agree with all its ratios.
+  const areListPoints =
+    first[0]?.varied?.text !== second[0]?.varied?.text && serverOf(first) === serverOf(second);
+  const isPaired = hasRounds && !areListPoints;
   if (!isPaired || [...dividends, ...divisors].includes(0)) {
     return unpairedRatio(dividends, divisors);
   }
 
-  const ratios = dividends.map((dividend, at) => dividend / (divisors[at] ?? 0));
+  const rounds = dividends.map((dividend, at): Round => [dividend, divisors[at] ?? 0]);
   const sets = [...new Set(first.map(({ set }) => set))];
   return pairedRatio(
     sets.length > 1
-      ? sets.map((set) => ratios.filter((_, at) => first[at]?.set === set))
-      : ratios.map((ratio) => [ratio]),
+      ? sets.map((set) => rounds.filter((_, at) => first[at]?.set === set))
+      : rounds.map((round) => [round]),
   );
 }
 

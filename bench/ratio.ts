@@ -9,15 +9,22 @@ export interface Spread {
 
 export interface Ratio {
   readonly estimate: number;
+  /** The figures of the two sides whose quotient is the estimate. */
+  readonly dividend: number;
+  readonly divisor: number;
   /** Single runs have no interval. */
   readonly interval: readonly [low: number, high: number] | undefined;
   /** Whether the interval includes 1. */
   readonly isNoise: boolean;
 }
 
+export type Round = readonly [dividend: number, divisor: number];
+
 /** Fewer rounds give too few degrees of freedom for a paired interval. */
 export const pairedRoundsMin = 5;
 const trimmedShare = 0.2;
+/** Single runs have no interval, so each could be off by this factor. */
+const singleRunFactor = 1.5;
 /** The standard error of a median divided by that of a mean, for normally distributed values. */
 const medianErrorFactor = Math.sqrt(Math.PI / 2);
 
@@ -36,7 +43,7 @@ export function unpairedRatio(
     sumSquaredDeviations(dividends.map(Math.log)) + sumSquaredDeviations(divisors.map(Math.log));
   const factor = Math.max(m, n) > 2 ? medianErrorFactor : 1;
   const error = factor * Math.sqrt((squares / (m + n - 2)) * (1 / m + 1 / n));
-  return ratioWithin(dividend.median / divisor.median, studentQuantile(m + n - 2) * error);
+  return ratioWithin(dividend.median, divisor.median, studentQuantile(m + n - 2) * error);
 }
 
 /**
@@ -44,19 +51,28 @@ export function unpairedRatio(
  * machine's speed. The estimate is a trimmed geometric mean, so that one disturbed round only
  * widens the interval.
  *
- * @param groups the ratios that share an error, because the same processes served their rounds.
+ * @param groups the rounds that share an error, because the same processes served them.
  */
-export function pairedRatio(groups: readonly (readonly number[])[]): Ratio {
-  const logs = groups.map((ratios) => ratios.map(Math.log));
-  const sorted = logs.flat().sort((a, b) => a - b);
+export function pairedRatio(groups: readonly (readonly Round[])[]): Ratio {
+  const logRatio = ([dividend, divisor]: Round): number => Math.log(dividend / divisor);
+  const sorted = groups.flat().sort((a, b) => logRatio(a) - logRatio(b));
   const trimmed = Math.floor(trimmedShare * sorted.length);
+  const kept = sorted.slice(trimmed, sorted.length - trimmed);
 
   // A few groups can agree by chance, although their rounds do not.
-  const [groupMargin = 0, roundMargin = 0] = [logs.map(computeMean), sorted].map(
+  const groupLogs = groups.map((rounds) => computeMean(rounds.map(logRatio)));
+  const [groupMargin = 0, roundMargin = 0] = [groupLogs, sorted.map(logRatio)].map(
     (values) => studentQuantile(values.length - 1) * computeStandardError(values),
   );
-  const estimate = Math.exp(computeMean(sorted.slice(trimmed, sorted.length - trimmed)));
-  return ratioWithin(estimate, Math.max(groupMargin, roundMargin));
+
+  const meanOfSide = (side: 0 | 1): number =>
+    Math.exp(computeMean(kept.map((round) => Math.log(round[side]))));
+  return ratioWithin(meanOfSide(0), meanOfSide(1), Math.max(groupMargin, roundMargin));
+}
+
+/** The confidence interval, or a cautious substitute for single runs. */
+export function boundRatio({ estimate, interval }: Ratio): readonly [low: number, high: number] {
+  return interval ?? [estimate / singleRunFactor, estimate * singleRunFactor];
 }
 
 /** Whether the interval lies on one side of the limit, even if it is widened by this factor. */
@@ -69,13 +85,15 @@ export function decides({ estimate, interval }: Ratio, limit: number, widening =
 const studentQuantile = (degrees: number): number =>
   [12.706, 4.303, 3.182, 2.776, 2.571][degrees - 1] ?? 1.96 + (2.4 + 3 / degrees) / degrees;
 
-function ratioWithin(estimate: number, logMargin: number): Ratio {
+function ratioWithin(dividend: number, divisor: number, logMargin: number): Ratio {
+  const estimate = dividend / divisor;
+  const quotient = { estimate, dividend, divisor };
   const factor = Math.exp(logMargin);
-  if (!Number.isFinite(factor)) return { estimate, interval: undefined, isNoise: false };
+  if (!Number.isFinite(factor)) return { ...quotient, interval: undefined, isNoise: false };
 
   const low = estimate / factor;
   const high = estimate * factor;
-  return { estimate, interval: [low, high], isNoise: low <= 1 && high >= 1 };
+  return { ...quotient, interval: [low, high], isNoise: low <= 1 && high >= 1 };
 }
 
 /** Returns the standard error of the mean, or NaN for fewer than two values. */

@@ -157,7 +157,7 @@ function peerTable(question: Question): Table {
       const peer = entries.find(
         (one) => one.point.row === row.row && one.point.name === row.second.name,
       );
-      const medians = [...cells(point), ...cells(row.second)];
+      const medians = [...cells(row.first), ...cells(row.second)];
       if (point.hasFailed) {
         return [name, ...medians, peer?.point.hasFailed ? "both FAILED" : "FAILED"];
       }

@@ -14,9 +14,10 @@ export function formatCsv(results: Side): string {
 
   const records = points.map(({ name, row, runs, values, ...medians }) => {
     const rates = computeSpread(runs.map(({ perSec }) => perSec));
-    const peer = compared.find(
-      (one) => one.row === row && one.first.name === name && !runs[0]?.step,
-    );
+    const rowComparisons = compared.filter((one) => one.row === row && !runs[0]?.step);
+    const peer = rowComparisons.find(({ first }) => first.name === name);
+    // The rates of two compared points must agree with their ratio.
+    const side = peer?.first ?? rowComparisons.find(({ second }) => second.name === name)?.second;
     const warnings = runs.flatMap((run) =>
       run.isPartial ? ["PARTIAL", ...run.warnings] : run.warnings,
     );
@@ -27,7 +28,7 @@ export function formatCsv(results: Side): string {
       row: row.replace("×", "x"),
       ...Object.fromEntries(settings.map((setting) => [setting, values[setting]])),
       runs: runs.length,
-      perSec: rates?.median,
+      perSec: side?.perSec ?? rates?.median,
       perSecMin: rates?.min,
       perSecMax: rates?.max,
       p50Ms: medians.p50,

@@ -264,7 +264,7 @@ function comparisonTables(
   const noise =
     pairs === 1
       ? "One run each, so the noise is unknown. Use --rounds for more."
-      : `Medians of ${pairs} runs each, with the ratio's 95% confidence interval in parentheses.`;
+      : `From ${pairs} runs each, with the ratio's 95% confidence interval in parentheses.`;
   const note = `Each ratio is ${first?.name} divided by ${second?.name}. ${noise}`;
   const throughput = ({ perSec, rateUnit }: RowMedians): string =>
     rateUnit === "ops/s" ? integerText(perSec) : `${integerText(perSec)} events`;

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { concludeFromTrials } from "../../bench/failover/report.ts";
 import type { BenchOptions } from "../../bench/options.ts";
 import { comparisons } from "../../bench/pairs.ts";
-import { pairedRatio, unpairedRatio } from "../../bench/ratio.ts";
+import { pairedRatio, type Round, unpairedRatio } from "../../bench/ratio.ts";
 import { answerLines, buildAnswer } from "../../bench/report/answer.ts";
 import { failIfViolated } from "../../bench/report/output.ts";
 import type { BenchResult } from "../../bench/result.ts";
@@ -26,6 +26,8 @@ function noiseOf(random: Prng): (deviation: number) => number {
 const runOf = (name: string, cpuUs: number, round: number): BenchResult =>
   resultOf({ name, round, server: { cpuUs, systemUs: 0, rssMiB: 1 } });
 
+const toRounds = (ratios: readonly number[]) => ratios.map((ratio): Round => [ratio, 1]);
+
 test("an interval includes the true ratio about 19 times in 20", () => {
   const noise = noiseOf(new Prng(seed));
   const sample = (length: number, value: number) =>
@@ -34,9 +36,9 @@ test("an interval includes the true ratio about 19 times in 20", () => {
     "2 and 2": () => unpairedRatio(sample(2, 2), sample(2, 1)),
     "3 and 3": () => unpairedRatio(sample(3, 2), sample(3, 1)),
     "9 and 20": () => unpairedRatio(sample(9, 2), sample(20, 1)),
-    "6 pairs": () => pairedRatio(sample(6, 2).map((ratio) => [ratio])),
-    "24 pairs": () => pairedRatio(sample(24, 2).map((ratio) => [ratio])),
-    "4 sets": () => pairedRatio(sample(4, 2).map((ofSet) => sample(4, ofSet))),
+    "6 pairs": () => pairedRatio(sample(6, 2).map((ratio) => toRounds([ratio]))),
+    "24 pairs": () => pairedRatio(sample(24, 2).map((ratio) => toRounds([ratio]))),
+    "4 sets": () => pairedRatio(sample(4, 2).map((ofSet) => toRounds(sample(4, ofSet)))),
   };
 
   for (const [name, method] of Object.entries(methods)) {
@@ -48,7 +50,7 @@ test("an interval includes the true ratio about 19 times in 20", () => {
 });
 
 test("two sets that agree by chance do not hide the scatter of their rounds", () => {
-  const rounds = [0.75, 1.15, 0.9, 1.05];
+  const rounds = toRounds([0.75, 1.15, 0.9, 1.05]);
   assert.equal(pairedRatio([rounds, rounds.toReversed()]).isNoise, true);
 });
 

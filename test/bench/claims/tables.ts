@@ -81,7 +81,8 @@ function checkPeerCell(heading: string, cell: string, point: Point, peer: Point)
   const [, server, unit = ""] = /^(quorlet|etcd) (.+)$/.exec(heading) ?? [];
   const columnFigure = columnFigures[unit];
   if (columnFigure !== undefined) {
-    assertNumber(cell, median(server === point.server ? point : peer, columnFigure));
+    const { dividendValue, divisorValue } = divide(point, peer, columnFigure);
+    assertNumber(cell, server === point.server ? dividendValue : divisorValue);
     return;
   }
 

@@ -15,6 +15,9 @@ export type Figure = keyof typeof figures;
 
 export interface Ratio {
   readonly estimate: number;
+  /** The figures to print beside the ratio. */
+  readonly dividendValue: number;
+  readonly divisorValue: number;
   /** Single runs have no interval, and are uncertain by a factor of 1.5. */
   readonly hasInterval: boolean;
   readonly low: number;
@@ -56,23 +59,32 @@ export function divide(dividend: Point, divisor: Point, figure: Figure): Ratio {
   const upper = readValues(dividend, figure).map(Math.log);
   const lower = readValues(divisor, figure).map(Math.log);
   const rounds = upper.length;
-  const tookTurns = dividend.runs[0]?.row === divisor.runs[0]?.row;
 
-  let estimate = median(dividend, figure) / median(divisor, figure);
+  let dividendValue = median(dividend, figure);
+  let divisorValue = median(divisor, figure);
   let margin = Math.log(1.5);
-  if (rounds === 5 && tookTurns) {
-    const differences = upper.map((value, at) => value - (lower[at] ?? 0)).sort((a, b) => a - b);
-    estimate = Math.exp(mean(differences.slice(1, -1)));
+  if (rounds === 5 && dividend.server !== divisor.server) {
+    const pairs = upper.map((value, at) => ({ upper: value, lower: lower[at] ?? 0 }));
+    const kept = pairs.toSorted((a, b) => a.upper - a.lower - (b.upper - b.lower)).slice(1, -1);
+    // A figure that a run lacks has no ratio.
+    if (Number.isFinite(sum([...upper, ...lower]))) {
+      dividendValue = Math.exp(mean(kept.map((pair) => pair.upper)));
+      divisorValue = Math.exp(mean(kept.map((pair) => pair.lower)));
+    }
+
+    const differences = pairs.map((pair) => pair.upper - pair.lower);
     margin = Number(quantiles[4]) * Math.sqrt(variance(differences) / rounds);
   } else if (rounds > 1) {
     const errorOfMeans = Math.sqrt((variance(upper) + variance(lower)) / rounds);
     margin = Number(quantiles[2 * rounds - 2]) * Math.sqrt(Math.PI / 2) * errorOfMeans;
   }
 
+  const estimate = dividendValue / divisorValue;
   const low = estimate / Math.exp(margin);
   const high = estimate * Math.exp(margin);
   const hasInterval = rounds > 1;
-  return { estimate, hasInterval, low, high, isNoise: hasInterval && low <= 1 && high >= 1 };
+  const isNoise = hasInterval && low <= 1 && high >= 1;
+  return { estimate, dividendValue, divisorValue, hasInterval, low, high, isNoise };
 }
 
 /** Finds the own point that the labels name together. They must give a value of every list. */
@@ -96,9 +108,14 @@ export function assertNumber(printed: string | undefined, value: number): void {
 }
 
 /** Checks a number with its unit, such as "4.00 ms". */
-export function assertFigure(printed: string | undefined, point: Point, figure: Figure): void {
+export function assertFigure(
+  printed: string | undefined,
+  point: Point,
+  figure: Figure,
+  value = median(point, figure),
+): void {
   const [number, unit] = printed?.split(" ") ?? [];
-  assertNumber(number, median(point, figure));
+  assertNumber(number, value);
   assert.equal(unit, figures[figure].unit);
 }
 

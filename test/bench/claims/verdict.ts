@@ -155,8 +155,9 @@ function readCase(
   const isOnlyPair = all.every(({ pair }) => pair === found.pair);
   assert.ok(point !== undefined || isOnlyPair, `${text} names no point`);
   assertNumber(ratio, found.ratio);
-  assertFigure(own, found.pair[0], found.figure);
-  assertFigure(other, found.pair[1], found.figure);
+  const { dividendValue, divisorValue } = divide(...found.pair, found.figure);
+  assertFigure(own, found.pair[0], found.figure, dividendValue);
+  assertFigure(other, found.pair[1], found.figure, divisorValue);
   return found;
 }
 
