@@ -63,14 +63,26 @@ export function collectPoints(results: Side): readonly Point[] {
 }
 
 /** Ignores the defaults for a new cluster, which are recorded even if an existing one was used. */
-function readSettings({ options, setup }: BenchResult): Variant {
-  const { endpoints = [] }: Partial<BenchOptions> = options;
+function readSettings(run: BenchResult): Variant {
+  const { setup } = run;
+  const options = { ...run.options, valSize: findValueSize(run) };
+  const { endpoints = [] }: Partial<BenchOptions> = run.options;
   const isExisting = setup ? isExistingCluster(setup) : endpoints.length > 0;
   const known = settings.filter((name) => !isExisting || !clusterSettings.includes(name));
 
   const recorded = known.map((name) => [name, Reflect.get(options, name)]);
   const values = Object.fromEntries(recorded.filter(([, value]) => value !== undefined));
   return isExisting ? values : { rtt: 0, ...values };
+}
+
+/** Returns undefined unless all values of the load have one size. */
+function findValueSize({ verb, options }: BenchResult): number | undefined {
+  const { workload, givenRange, valSize }: Partial<BenchOptions> = options;
+  if (givenRange || verb === "lease-keepalive") return undefined;
+  if (workload === undefined) return valSize;
+
+  const sizes = new Set(workload.keys.flatMap(({ valueSize }) => valueSize));
+  return sizes.size === 1 ? [...sizes][0] : undefined;
 }
 
 export const formatPointSettings = ({ values }: Point, names: readonly Setting[]): string =>

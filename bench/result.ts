@@ -171,6 +171,13 @@ export interface OperationResult {
   readonly histogram?: StoredLatencies;
 }
 
+/** The name under which the events of a key set are listed among the operations. */
+export const watchRowOf = (keySet: string): string => `watch: ${keySet}`;
+
+/** These latencies are not a part of the run's `latencyMs`. */
+export const listWatchRows = ({ operations = [] }: BenchResult): readonly OperationResult[] =>
+  operations.filter(({ name }) => name.startsWith(watchRowOf("")));
+
 export interface CapacityStep {
   readonly rate: number;
   readonly targetMs: number;

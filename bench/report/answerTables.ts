@@ -11,6 +11,7 @@ import { countsEvents, findCapacity, formatRowTitle, unitsOf } from "../result.t
 import { groupBySide, type Side, serverOf, unique } from "../sides.ts";
 import { counted, setupText } from "../targets/setup.ts";
 import { experimentTables } from "./figures.ts";
+import { operationLatencyTables, operationsTable } from "./operationTables.ts";
 import { formatDoubt, spreadText } from "./overview.ts";
 import type { Entry, Question } from "./question.ts";
 import { isRelevant } from "./runConclusion.ts";
@@ -20,7 +21,6 @@ import {
   capacityText,
   caveatOf,
   costTables,
-  operationsTable,
 } from "./summaryTables.ts";
 import { digits, ratioText, type Table } from "./table.ts";
 
@@ -33,13 +33,13 @@ export function buildTables(results: Side, question: Question): readonly Table[]
   if (pair === undefined) {
     for (const table of pointsTables(question)) tables.push(table);
   } else if (entries.length === 2) {
-    for (const row of comparisons(...pair)) tables.push(pairTable(row, loads));
+    const note = describeBuilds(question);
+    for (const row of comparisons(...pair)) tables.push({ ...pairTable(row, loads), note });
   } else {
     tables.push(peerTable(question));
   }
 
-  const [run] = loads;
-  if (loads.length === 1 && run?.verb === "run") tables.push(operationsTable(run));
+  for (const table of operationTables(question)) tables.push(table);
   for (const table of experimentTables(section("experiment"))) tables.push(table);
 
   const steps = section("capacity");
@@ -49,6 +49,24 @@ export function buildTables(results: Side, question: Question): readonly Table[]
   if (costs !== undefined) tables.push(costs);
 
   return tables.filter(({ rows }) => rows.length > 0);
+}
+
+function operationTables({ entries }: Question): readonly Table[] {
+  const points = entries
+    .map(({ name, point }) => ({ name, runs: point.runs }))
+    .filter(({ runs }) => runs[0]?.verb === "run");
+  return points.length > 1
+    ? operationLatencyTables(points)
+    : points.map(({ runs }) => operationsTable(runs));
+}
+
+/** The names of two builds do not tell their versions, unlike the name of etcd. */
+function describeBuilds({ pairs }: Question): string {
+  const runs = pairs.flat(2);
+  if (!runs.every(({ setup }) => setup?.version.startsWith("Quorlet"))) return "";
+
+  const versions = unique(runs.map((run) => `${serverOf([run])} is ${run.setup?.version}`));
+  return `Versions: ${versions.join("; ")}.`;
 }
 
 function nameLoad({ entries, curve }: Question): string {
@@ -179,7 +197,7 @@ function peerTable(question: Question): Table {
     title: `${nameLoad(question)}: ${ownNames.join(", ")} relative to ${peerNames.join(", ")}`,
     head: ["", ...headings, `${compares} ratio of ${own} to ${peer}`],
     rows,
-    note: buildNote(question, true),
+    note: `${buildNote(question, true)} ${describeBuilds(question)}`.trim(),
   };
 }
 

@@ -5,12 +5,14 @@ import { settings } from "../lists.ts";
 import { comparisons } from "../pairs.ts";
 import { computeSpread } from "../ratio.ts";
 import { findPeerPairs, groupBy, type Side, serverOf } from "../sides.ts";
+import { computeOperationMedians, listOperations } from "./operationTables.ts";
 
 export function formatCsv(results: Side): string {
   const compared = findPeerPairs(results).flatMap((pair) => comparisons(...pair));
   // Each rate of a capacity search is a point.
   const points = groupBy(results, ({ step }) => step?.rate).flatMap(collectPoints);
   const names = [...new Set(results.flatMap(({ figures = {} }) => Object.keys(figures)))];
+  const operations = listOperations(results);
 
   const records = points.map(({ name, row, runs, values, ...medians }) => {
     const rates = computeSpread(runs.map(({ perSec }) => perSec));
@@ -41,16 +43,28 @@ export function formatCsv(results: Side): string {
       ratioHigh: peer?.perSec?.interval?.[1],
       warnings: [...new Set(warnings)].join("; "),
       ...Object.fromEntries(names.map((name) => [name, medians.figures[name]])),
+      ...Object.fromEntries(operations.flatMap((operation) => listCells(runs, operation))),
     };
   });
 
   const lines = [
-    Object.keys(records[0] ?? {}).map((name) => (names.includes(name) ? formatCell(name) : name)),
+    Object.keys(records[0] ?? {}).map((name) =>
+      /^\w+$/.test(name) && !names.includes(name) ? name : formatCell(name),
+    ),
     ...records.map((one) => Object.values(one).map(formatCell)),
   ];
   const text = lines.map((cells) => `${cells.join()}\r\n`).join("");
   // Excel reads UTF-8 only after a byte order mark.
   return /\P{ASCII}/u.test(text) ? `\uFEFF${text}` : text;
+}
+
+function listCells(runs: Side, operation: string): readonly [string, number | undefined][] {
+  const { perSec, p50, p99 } = computeOperationMedians(runs, operation);
+  return [
+    [`${operation} perSec`, perSec],
+    [`${operation} p50Ms`, p50],
+    [`${operation} p99Ms`, p99],
+  ];
 }
 
 /**

@@ -10,10 +10,10 @@ import { inconclusivePasses, type Limits, violations } from "../thresholds.ts";
 import { buildAnswer } from "./answer.ts";
 import { detailCharts, summaryCharts } from "./charts.ts";
 import { explanationSections } from "./explanationHtml.ts";
+import { operationsTable } from "./operationTables.ts";
 import {
   failureTables,
   figureTables,
-  operationsTable,
   runsTable,
   setupTables,
   warningTables,
@@ -122,7 +122,7 @@ function rowSection(runs: readonly BenchResult[], names: readonly string[]): str
 
   // The summary has the medians of a comparison, and every run otherwise.
   const hasMedians = sides.length > 1 && runs.length > 2;
-  const candidates = runs.map(operationsTable);
+  const candidates = runs.map((run) => operationsTable([run]));
   if (hasMedians) candidates.unshift(runsTable(runs));
   const tables = candidates.filter(({ rows }) => rows.length > 0).map(htmlTable);
 

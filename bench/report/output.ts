@@ -25,9 +25,10 @@ import { formatCsv } from "./csv.ts";
 import { briefExplanationTables, explanationTables, limitLines } from "./explanationTables.ts";
 import { experimentTables } from "./figures.ts";
 import { htmlReport } from "./html.ts";
+import { pointOperationTables } from "./operationTables.ts";
 import { standaloneSvg } from "./picture.ts";
 import { briefLines, detailLines } from "./runText.ts";
-import { operationsTable, setupTables, summaryTables } from "./summaryTables.ts";
+import { setupTables, summaryTables } from "./summaryTables.ts";
 import type { Chart } from "./svg.ts";
 import { escapeMarkdown, machineLine, markdownTable, type Table, textTable } from "./table.ts";
 import { keepEarlierOutput, outputTypes, writeOutput } from "./writeOutput.ts";
@@ -170,7 +171,7 @@ function markPartial(
 
 /** The details of each run include its table of operations. */
 function withoutOperations(answer: Answer, results: readonly BenchResult[]): Answer {
-  const shown = results.map((run) => operationsTable(run).title);
+  const shown = pointOperationTables(results).map(({ title }) => title);
   return { ...answer, tables: answer.tables.filter(({ title }) => !shown.includes(title)) };
 }
 

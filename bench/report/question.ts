@@ -26,6 +26,8 @@ export interface Question {
 export interface Entry {
   readonly point: Point;
   readonly label: string;
+  /** Unlike the label, it also tells a point from its peer. */
+  readonly name: string;
 }
 
 export function buildQuestion(results: Side, { lossMax }: Limits): Question {
@@ -53,6 +55,7 @@ function buildEntries(results: Side, curve: Curve | undefined): readonly Entry[]
     curve?.lines.map(({ points }) => points) ?? groupBy(collectPoints(results), ({ row }) => row);
   const own = lines.flat().filter(({ isPeer }) => !isPeer);
   const hasServers = groupBy(own, ({ runs }) => serverOf(runs)).length > 1;
+  const hasPeers = own.length < lines.flat().length;
   const hasRows = groupBy(own, ({ row }) => row).length > 1;
 
   return lines.flatMap((points, at) =>
@@ -65,7 +68,10 @@ function buildEntries(results: Side, curve: Curve | undefined): readonly Entry[]
         parts.push(runs[0]?.varied?.text);
         if (hasRows) parts.push(row);
       }
-      return { point, label: parts.filter(Boolean).join(", ") || name };
+
+      const label = parts.filter(Boolean).join(", ") || name;
+      const lacksServer = hasPeers && !hasServers && label !== name;
+      return { point, label, name: lacksServer ? `${serverOf(runs)}, ${label}` : label };
     }),
   );
 }

@@ -17,13 +17,8 @@ import { warmUpText } from "../warmUp.ts";
 import { wasDisturbed } from "../warnings.ts";
 import { explanationLines } from "./explanationTables.ts";
 import { figuresText } from "./figures.ts";
-import {
-  cpuText,
-  errorLines,
-  firstIntervals,
-  operationsTable,
-  otherWarnings,
-} from "./summaryTables.ts";
+import { operationsTable } from "./operationTables.ts";
+import { cpuText, errorLines, firstIntervals, otherWarnings } from "./summaryTables.ts";
 import { columns, columnsMax, digits, integerText, wrap } from "./table.ts";
 
 const timeAxisColumnsMax = 60;
@@ -115,7 +110,7 @@ export function detailLines(result: BenchResult): readonly string[] {
   ];
   for (const line of indented(figures)) lines.push(line);
 
-  const { head, rows } = operationsTable(result);
+  const { head, rows } = operationsTable([result]);
   if (rows.length > 0) lines.push("", ...columns([head, ...rows]), "");
 
   const warnings = otherWarnings(result).map((text) => `do not trust: ${text}`);

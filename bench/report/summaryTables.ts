@@ -1,5 +1,6 @@
 // The tables that summarize results. The terminal, Markdown and HTML show the same ones.
 
+import { maxOf } from "../../src/base/collections/extremes.ts";
 import { sizeText } from "../../src/base/text/sizeText.ts";
 import { classifyFailure, describeFailures } from "../failures.ts";
 import {
@@ -14,8 +15,8 @@ import {
   capacityResolution,
   chooseMemoryFigure,
   findCapacity,
+  listWatchRows,
   type MemoryFigure,
-  ratedSeconds,
   unitsOf,
 } from "../result.ts";
 import { type Difference, findDifferences } from "../settings.ts";
@@ -23,6 +24,7 @@ import { findOnlyPair, findPairs, groupByRow, groupBySide, type Pair } from "../
 import { type Setup, setupText } from "../targets/setup.ts";
 import { warmUpText } from "../warmUp.ts";
 import { describeDisturbances, groupWarnings } from "../warnings.ts";
+import { pointOperationTables } from "./operationTables.ts";
 import { needsOverview, overviewTables } from "./overview.ts";
 import { digits, integerText, ratioText, type Table } from "./table.ts";
 
@@ -32,6 +34,7 @@ export function summaryTables(results: readonly BenchResult[]): readonly Table[]
     ...failureTables(results),
     ...setupTables(results),
     ...figureTables(results),
+    ...pointOperationTables(results),
     ...warningTables(results),
   ];
 }
@@ -323,19 +326,6 @@ export function runsTable(results: readonly BenchResult[]): Table {
   };
 }
 
-export function operationsTable(result: BenchResult): Table {
-  const { name, round, operations = [] } = result;
-  return {
-    title: `${name}, run ${round + 1}`,
-    head: ["operation", "count", "per second", "p50 ms", "p90 ms", "p99 ms", "p99.9 ms", "max ms"],
-    rows: operations.map(({ name, done, latencyMs: { p50, p90, p99, p999, max } }) => [
-      name,
-      `${done}`,
-      ...[done / ratedSeconds(result), p50, p90, p99, p999, max].map(digits),
-    ]),
-  };
-}
-
 export function cpuText({ verb, server, perSec }: BenchResult): string {
   if (server === undefined) return "-";
   return verb === "start"
@@ -415,16 +405,24 @@ export function capacityText(steps: readonly BenchResult[]): string {
 export function capacityTable(results: readonly BenchResult[]): Table {
   const steps = byRate(results);
   const { name, row, step } = steps[0] ?? {};
+  const hasWatchers = steps.some((run) => listWatchRows(run).length > 0);
+
+  const latencyHeadings = hasWatchers ? ["p50 ms", "p99 ms", "watch p99 ms"] : ["p50 ms", "p99 ms"];
+  const listLatencies = (run: BenchResult): readonly number[] => {
+    const { p50, p99 } = run.latencyMs;
+    if (!hasWatchers) return [p50, p99];
+    return [p50, p99, maxOf([0, ...listWatchRows(run).map(({ latencyMs }) => latencyMs.p99)])];
+  };
+
   return {
     title: `Capacity of ${name} for ${row} at p99 ≤ ${step?.targetMs} ms: ${capacityText(steps)}`,
-    head: ["offered/s", "achieved/s", "p50 ms", "p99 ms", "generator CPU", "target"],
-    rows: steps.map(({ step, perSec, latencyMs: { p50, p99 }, load }) => [
-      `${step?.rate}`,
-      integerText(perSec),
-      digits(p50),
-      digits(p99),
-      `${integerText(100 * load.busy)}%`,
-      step?.outcome ?? "",
+    head: ["offered/s", "achieved/s", ...latencyHeadings, "generator CPU", "target"],
+    rows: steps.map((run) => [
+      `${run.step?.rate}`,
+      integerText(run.perSec),
+      ...listLatencies(run).map(digits),
+      `${integerText(100 * run.load.busy)}%`,
+      run.step?.outcome ?? "",
     ]),
     note: capacityLimit(steps).note ?? "",
   };

@@ -29,6 +29,7 @@ import {
 import type { Recorder } from "../load/scenarios/scenario.ts";
 import { Watchers } from "../load/watchers.ts";
 import { chargeDeletion, type WriteMeter } from "../load/writeMeter.ts";
+import { watchRowOf } from "../result.ts";
 import type { KeySetSpec } from "./workload.ts";
 import { latest, scrambledZipfian } from "./zipfian.ts";
 
@@ -84,7 +85,7 @@ export class KeySet {
     this.#value = randomBytes(spec.valueSize[1]);
 
     if (recorder === undefined || spec.watchers === 0) return;
-    const row = `watch: ${spec.name}`;
+    const row = watchRowOf(spec.name);
     const record = (ms: number): void => recorder.recordAs(row, ms);
     this.watchers = new Watchers(spec.watchers, { record, fail: recorder.fail.bind(recorder) });
   }
