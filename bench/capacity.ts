@@ -13,7 +13,7 @@ import {
   type OnResult,
 } from "./result.ts";
 import { Session } from "./session.ts";
-import { latencyViolations } from "./thresholds.ts";
+import { checkLatencies } from "./thresholds.ts";
 
 export interface CapacityOptions extends BenchOptions {
   readonly p99: number;
@@ -93,7 +93,8 @@ export function classifyStep(
       result.operations?.some((one) => one.name === name),
     ),
   };
-  const isSlow = latencyViolations(result, { ...limits, ...(workload && { workload }) }).length > 0;
+  const checks = checkLatencies(result, { ...limits, ...(workload && { workload }) });
+  const isSlow = checks.some(({ missedRuns }) => missedRuns > 0);
   if (hasErrors && (!isSlow || result.done === 0)) return "errors";
 
   // A backlog stays within a generous latency target until a short run ends.

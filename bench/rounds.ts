@@ -1,10 +1,8 @@
-// Adds rounds to a comparison until the confidence interval of its CPU time decides --loss-max.
+// Adds rounds to a comparison until its confidence intervals decide --loss-max.
 import { classifyFailure } from "./failures.ts";
+import { checkLosses } from "./losses.ts";
 import { type BenchOptions, conditionFlags } from "./options.ts";
-import { comparisons } from "./pairs.ts";
-import { decides } from "./ratio.ts";
 import type { BenchResult, OnResult } from "./result.ts";
-import { findPeerPairs } from "./sides.ts";
 import { isBuild } from "./targets/openTarget.ts";
 
 /** Measures `rounds` rounds, numbered from `first`, on new processes. */
@@ -49,7 +47,7 @@ export function roundsPerSet(options: Partial<BenchOptions>, hasProcessPerRun = 
 
 /** Without a time limit, it measures one set. Otherwise it measures at least three rounds. */
 export async function measureUntilDecided(
-  { rounds, lossMax = 0, timeLimit }: Pick<BenchOptions, "rounds" | "lossMax" | "timeLimit">,
+  { rounds, lossMax, timeLimit }: Pick<BenchOptions, "rounds" | "lossMax" | "timeLimit">,
   onResult: OnResult,
   measure: MeasureSet,
   nowMs = (): number => performance.now(),
@@ -64,10 +62,9 @@ export async function measureUntilDecided(
       onResult(result);
     });
 
-    const rows = findPeerPairs(results).flatMap((pair) => comparisons(...pair));
-    const isOpen = rows.some(
-      ({ cpu }) => cpu && (sets < setsMin || !decides(cpu, 1 + lossMax / 100, earlyWidening)),
-    );
+    const losses = checkLosses(results, lossMax, earlyWidening);
+    const hasClearLoss = losses.some(({ fails, isOpen }) => fails && !isOpen);
+    const isOpen = sets < setsMin || (!hasClearLoss && losses.some((loss) => loss.isOpen));
     const hasTime = (nowMs() - startMs) * (1 + setTimeFactor / sets) <= timeLimit;
     if (results.some((run) => classifyFailure(run) === "FAILED")) return;
 

@@ -4,7 +4,7 @@ import { loadedLatencyMsMin, sizeClients } from "./clients.ts";
 import { type Curve, formatPointSettings, type Point, positionOnAxis } from "./curve.ts";
 import type { Setting } from "./lists.ts";
 import { computeRatio, figures, formatMedian } from "./pairs.ts";
-import type { Ratio } from "./ratio.ts";
+import { boundRatio } from "./ratio.ts";
 import { listed } from "./report/conclusion.ts";
 import { percentText } from "./report/table.ts";
 import { type BenchResult, generatorBusyMax, offeredRate, reachedFixedRate } from "./result.ts";
@@ -22,10 +22,8 @@ interface Trend {
 
 /** A rate is level if its ratio and its whole interval are within these factors of 1. */
 const levelFactorMax = { estimate: 1.1, interval: 1.25 };
-/** Single runs have no interval, so each could be off by this factor. */
-const singleRunFactor = 1.5;
 
-export const isLoadAxis = (axis: Setting): boolean => ["rate", "clients", "batch"].includes(axis);
+const isLoadAxis = (axis: Setting): boolean => ["rate", "clients", "batch"].includes(axis);
 
 /** @returns no text unless the axis is an amount of load. */
 export function describeTrends({ axis, lines }: Curve): string {
@@ -43,7 +41,7 @@ export function describeTrends({ axis, lines }: Curve): string {
 }
 
 /** @param scope the settings to which the clause applies; empty if it applies to all points. */
-export function writeSentence(scope: string, clause: string): string {
+function writeSentence(scope: string, clause: string): string {
   if (scope !== "") return `With ${scope}, ${clause}.`;
   return `${clause.charAt(0).toUpperCase()}${clause.slice(1)}.`;
 }
@@ -120,11 +118,6 @@ function findTrend(points: readonly Point[], axis: Setting): Trend | undefined {
 
   const rise = `from ${formatMedian(knee, "p50")} to ${formatMedian(last, "p50")}`;
   return { clause: `more load only added latency ${levelSpan}: the p50 rose ${rise}` };
-}
-
-/** The confidence interval, or a cautious substitute for single runs. */
-export function boundRatio({ estimate, interval }: Ratio): readonly [low: number, high: number] {
-  return interval ?? [estimate / singleRunFactor, estimate * singleRunFactor];
 }
 
 function classifyChange(from: Point, to: Point, axis: Setting): Change {

@@ -8,8 +8,11 @@ import { buildTables } from "./answerTables.ts";
 import { buildQuestion } from "./question.ts";
 import { collectWarnings, differencesOfPair, failureTables } from "./summaryTables.ts";
 import { type Table, textTable, wrap } from "./table.ts";
+import { judgeTarget } from "./targetLines.ts";
 
 export interface Answer {
+  /** Whether each point meets the target, if there is one. */
+  readonly targetLines: readonly string[];
   readonly tables: readonly Table[];
   readonly sentences: readonly string[];
   /** The most important warning comes first. */
@@ -22,9 +25,11 @@ const warningLinesMin = 2;
 
 export function buildAnswer(results: Side, limits: Limits = {}): Answer {
   const question = buildQuestion(results, limits);
+  const targets = judgeTarget(question, limits);
   return {
+    targetLines: targets.map(({ line }) => line),
     tables: buildTables(results, question),
-    sentences: buildSentences(results, question),
+    sentences: buildSentences(results, question, targets),
     warnings: buildWarnings(results, limits),
   };
 }
@@ -65,14 +70,19 @@ function describeFailures([first = [], ...others]: Table["rows"]): string {
   return `${summary} (${run}${more})`;
 }
 
-export function answerLines({ tables, sentences, warnings }: Answer): readonly string[] {
-  const tableLines = tables.flatMap(textTable);
-  const textLines = sentences.flatMap((sentence) => wrap(sentence));
-  const isFull = tableLines.length + textLines.length + warningLinesMin > linesMax;
-  const gap = isFull && warnings.length > 0 ? [] : [""];
-
+export function answerLines(answer: Answer): readonly string[] {
+  const { targetLines, tables, sentences, warnings } = answer;
+  const opening = targetLines.flatMap((line) => wrap(line));
   // A table begins with an empty line.
-  const lines = [...tableLines, ...gap, ...textLines].slice(1);
+  const tableLines = tables.flatMap(textTable).slice(opening.length > 0 ? 0 : 1);
+  const figureLines = [...opening, ...tableLines];
+  const textLines = sentences.flatMap((sentence) => wrap(sentence));
+
+  const isFull = figureLines.length + textLines.length + warningLinesMin >= linesMax;
+  const hasGap = warnings.length > 0 ? !isFull : textLines.length > 0;
+  const gap = hasGap && figureLines.length > 0 ? [""] : [];
+
+  const lines = [...figureLines, ...gap, ...textLines];
   const freeLines = Math.max(warningLinesMin, linesMax - lines.length);
   return [...lines, ...fitWarnings(warnings, freeLines)];
 }

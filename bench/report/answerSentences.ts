@@ -1,43 +1,48 @@
-// The sentences of an answer: the best point, the effect of each list, and the verdict against
-// each peer. Every comparison names both points and both figures.
-import { formatPointSettings, type Point } from "../curve.ts";
+// The sentences of an answer: the best point, the trend, and the verdict against each peer. Every
+// comparison names both points and both figures.
+import type { Point } from "../curve.ts";
 import { computeRatio, figures, formatMedian } from "../pairs.ts";
-import { countsEvents, offeredRate, reachedFixedRate } from "../result.ts";
+import { boundRatio } from "../ratio.ts";
+import { offeredRate, reachedFixedRate } from "../result.ts";
 import { groupBy, type Side, serverOf, unique } from "../sides.ts";
-import { boundRatio, describeTrends, isLoadAxis, writeSentence } from "../trend.ts";
-import { factorMin, listed } from "./conclusion.ts";
+import { describeTrends } from "../trend.ts";
+import { factorMin } from "./conclusion.ts";
 import { experimentConclusions } from "./figures.ts";
 import type { Entry, Question } from "./question.ts";
 import { concludeFromPair, concludeFromRuns } from "./runConclusion.ts";
-import { digits, integerText } from "./table.ts";
+import type { TargetVerdict } from "./targetLines.ts";
 
-export function buildSentences(results: Side, question: Question): readonly string[] {
+export function buildSentences(
+  results: Side,
+  question: Question,
+  targets: readonly TargetVerdict[],
+): readonly string[] {
   const { loads, entries, pairs, curve } = question;
   const verdicts = [...concludeFromRuns(results), ...experimentConclusions(results)];
   const hasOverview = curve !== undefined || (loads.length > 0 && verdicts.length !== 1);
   if (!hasOverview) return verdicts.map((text) => `Verdict: ${text}`);
 
-  const [only] = entries;
-  if (only !== undefined && entries.length === 1) return [describePoint(only.point)];
+  if (entries.length === 1) return [];
 
-  const ranking = rankPoints(entries);
-  const sentences = [describeBest(ranking)];
+  const sentences = [
+    targets.length > 0 ? describeChoice(targets) : describeBest(rankPoints(entries)),
+  ];
   if (curve) sentences.push(describeTrends(curve));
-  for (const sentence of compareListValues(question, ranking)) sentences.push(sentence);
   if (pairs.length > 0) sentences.push(compareWithPeers(question));
-  return [sentences.filter(Boolean).join(" ")];
+
+  const text = sentences.filter(Boolean).join(" ");
+  return text === "" ? [] : [text];
 }
 
-function speedText({ perSec = 0, p99, runs }: Point): string {
-  const unit = countsEvents(runs) ? "events per second" : "per second";
-  const rate = `${perSec < 1 ? digits(perSec) : integerText(perSec)} ${unit}`;
-  return p99 === undefined ? rate : `${rate} at a p99 of ${digits(p99)} ms`;
-}
+/** Only the points that meet the target are candidates. */
+function describeChoice(targets: readonly TargetVerdict[]): string {
+  const own = targets.filter(({ entry }) => !entry.point.isPeer);
+  const candidates = own.filter(({ isMet }) => isMet).map(({ entry }) => entry);
+  // The lines about the target already name a single candidate.
+  if (candidates.length < 2) return "";
 
-function describePoint(point: Point): string {
-  const { name, runs, hasFailed } = point;
-  if (runs.every(({ done }) => done === 0)) return `${name} completed no operation.`;
-  return `${name} ${countsEvents(runs) ? "delivered" : "completed"} ${speedText(point)}${hasFailed ? ", but requests failed" : ""}.`;
+  const best = describeBest(rankPoints(candidates));
+  return candidates.length < own.length ? `Among those that meet the target: ${best}` : best;
 }
 
 interface Ranking {
@@ -94,54 +99,6 @@ function isClearlyBetter(point: Point, other: Point, figure: Ranking["figure"]):
   const isExact = figure === "perSec" && [...point.runs, ...other.runs].every(reachedFixedRate);
   const [low] = boundRatio(ratio);
   return (isExact || low > 1) && ratio.estimate >= factorMin;
-}
-
-const splitLabel = ({ label }: Entry): readonly string[] => label.split(", ");
-
-/** Writes a sentence for each list, except the one whose trend is described. */
-function compareListValues(question: Question, { ranked }: Ranking): readonly string[] {
-  const { groups, curve } = question;
-  const [best] = ranked;
-  // The sentence about the best point has already compared two points.
-  if (best === undefined || ranked.length <= 2) return [];
-
-  const hasTrend = curve !== undefined && isLoadAxis(curve.axis);
-  const described = hasTrend ? formatPointSettings(best.point, [curve.axis]) : undefined;
-  const candidates = groups.map((group) => group.filter((entry) => ranked.includes(entry)));
-
-  return splitLabel(best).flatMap((part, position) => {
-    if (part === described) return [];
-
-    // Each series varies only this list. Of the most complete ones, take that with the best point.
-    const otherParts = (entry: Entry): string => splitLabel(entry).toSpliced(position, 1).join();
-    const allSeries = candidates.flatMap((group) => groupBy(group, otherParts));
-    const bestRank = (series: readonly Entry[]) => ranked.findIndex((one) => series.includes(one));
-    const [series = []] = allSeries.sort(
-      (a, b) => b.length - a.length || bestRank(a) - bestRank(b),
-    );
-    return describeSeries(series, position, question.figure === "p99" ? "p99" : "perSec");
-  });
-}
-
-/** @param position the part of the labels in which the entries differ. */
-function describeSeries(
-  [first, ...others]: readonly Entry[],
-  position: number,
-  figure: Ranking["figure"],
-): readonly string[] {
-  if (first === undefined || others.length === 0) return [];
-
-  const format = (entry: Entry): string =>
-    `${formatMedian(entry.point, figure)} for ${splitLabel(entry)[position] ?? entry.label}`;
-  const changes = others.map((entry) => {
-    const ratio = computeRatio(entry.point.runs, first.point.runs, figures[figure]);
-    if (ratio === undefined) return format(entry);
-    return `${format(entry)} (${digits(ratio.estimate)}×${ratio.isNoise ? ", within noise" : ""})`;
-  });
-
-  const fixed = splitLabel(first).toSpliced(position, 1).join(", ");
-  const name = figure === "p99" ? "p99" : "rate";
-  return [writeSentence(fixed, `the ${name} went from ${format(first)} to ${listed(changes)}`)];
 }
 
 function compareWithPeers({ entries, pairs }: Question): string {

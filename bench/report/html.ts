@@ -39,14 +39,14 @@ export function htmlReport(results: readonly BenchResult[], limits: Limits = {})
   const servers = unique(groupBySide(results).flatMap((side) => serverOf(side) ?? []));
   const isLayers = results.every(({ section }) => section === "layers");
   const names = isLayers ? "Layers" : servers.join(servers.length > 2 ? "; " : " compared with ");
-  const { tables, sentences } = buildAnswer(results, limits);
+  const { targetLines, tables, sentences } = buildAnswer(results, limits);
   const load = buildCurve(results)?.load ?? (rows.length === 1 ? rows[0] : undefined);
 
   return htmlPage({
     title: load ? `${names}: ${load}` : names,
     machine: results[0]?.machine,
     commands: unique(results.flatMap(({ command }) => command ?? [])),
-    conclusions: sentences,
+    conclusions: [...targetLines, ...sentences],
     failures: failureTables(results),
     lead: [
       thresholdsHtml(results, limits),
@@ -76,7 +76,7 @@ function thresholdsHtml(results: readonly BenchResult[], limits: Limits): string
   const given: string[] = [];
   if (p99 && !results[0]?.step) given.push(`p99 ≤ ${p99} ms`);
   if (minRate) given.push(`at least ${minRate}/s`);
-  if (lossMax) given.push(`at most ${lossMax}% more CPU`);
+  if (lossMax !== undefined) given.push(`a loss of at most ${lossMax}%`);
   for (const { name, p99Ms } of workload?.operations ?? []) {
     if (p99Ms) given.push(`${name} p99 ≤ ${p99Ms} ms`);
   }

@@ -17,7 +17,7 @@ import { type MachineFacts, machineFacts } from "../measure/machine.ts";
 import type { BenchOptions, OutputOptions } from "../options.ts";
 import type { BenchResult, OnResult } from "../result.ts";
 import { usesExisting } from "../targets/openTarget.ts";
-import { inconclusivePasses, type Limits, violations } from "../thresholds.ts";
+import { inconclusivePasses, type Limits, targetViolations, violations } from "../thresholds.ts";
 import { type Answer, answerLines, buildAnswer } from "./answer.ts";
 import { summaryCharts } from "./charts.ts";
 import { conclusionLines } from "./conclusion.ts";
@@ -98,11 +98,12 @@ export class Output {
     if (out === undefined) return;
 
     const heading = `    ${commandLine.replaceAll("\n", " ")}\n\n${machineLine(this.machine)}\n`;
+    const sentences = answer ? [...answer.targetLines, ...answer.sentences] : [];
     const files = {
       jsonl: records.map((record) => `${JSON.stringify(record)}\n`).join(""),
       md: [
         heading,
-        ...(answer?.sentences ?? []).map((text) => `${escapeMarkdown(text)}\n`),
+        ...sentences.map((text) => `${escapeMarkdown(text)}\n`),
         ...tables.map(markdownTable),
         ...conclusions.map((text) => `**Verdict:** ${escapeMarkdown(text)}\n`),
       ].join("\n"),
@@ -153,8 +154,13 @@ export function failIfViolated(
 
   // Requests that fail during the event of an experiment are one of its results.
   const checked = results.map((run) => (run.figures ? { ...run, errors: {} } : run));
+  // At a terminal, the answer has just said which points miss the target.
+  const isOnScreen = showsAnswerOnly(limits) && process.stderr.isTTY && !limits.json;
+  const loads = checked.filter(({ section }) => section === undefined);
+  const shown = isOnScreen ? targetViolations(loads, limits) : [];
+
   for (const violation of new Set(violations(checked, limits))) {
-    console.error(`FAIL: ${violation}`);
+    if (!shown.includes(violation)) console.error(`FAIL: ${violation}`);
     process.exitCode = 1;
   }
 }
@@ -169,7 +175,7 @@ function markPartial(
   return results.map((result) => ({ ...result, isPartial: true }));
 }
 
-/** The details of each run include its table of operations. */
+/** The details already include the table of operations of each point. */
 function withoutOperations(answer: Answer, results: readonly BenchResult[]): Answer {
   const shown = pointOperationTables(results).map(({ title }) => title);
   return { ...answer, tables: answer.tables.filter(({ title }) => !shown.includes(title)) };

@@ -46,7 +46,7 @@ export function buildQuestion(results: Side, { lossMax }: Limits): Question {
     groups,
     pairs,
     curve,
-    figure: lossMax && pairs.length > 0 ? "cpu" : speed,
+    figure: lossMax !== undefined && pairs.length > 0 ? "cpu" : speed,
   };
 }
 

@@ -121,7 +121,7 @@ test("a watch load counts events, and compares its rate with its writes", () => 
 
   const results = [watchRun({})];
   const answer = answerLines(buildAnswer(results)).join(" ");
-  assert.match(answer, /20 watchers, 40 writes\/s, 100 writing clients.* 800 events per second/);
+  assert.match(answer, /20 watchers, 40 writes\/s, 100 writing clients +events\/s .* a +800 /);
   assert.match(htmlReport(results), /40 writes per second/);
   assert.doesNotMatch(answer + htmlReport(results), /ops\/s|operations per second/i);
 });

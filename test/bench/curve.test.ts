@@ -59,7 +59,7 @@ test("the answer names the highest rate, the saturation and the ratios, in any o
   const results = [...curve("a", 1), ...curve("b", 0.5)];
   assert.match(
     textOf(results),
-    / 100 clients, 256 B 20000 4.00 10000 4.00 2.00× \(1.94-2.06\) .* With 256 B, the rate stayed level from 20000 ops\/s for 100 clients to 21000 ops\/s for 1000 clients. With 4096 B, the rate fell by 23% from 5200 ops\/s for 100 clients to 4000 ops\/s for 1000 clients. With 1000 clients, the rate went from 21000 ops\/s for 256 B to 4000 ops\/s for 4096 B \(0.19×\). Against b, a won in throughput \(8 of 8 cases, closest 2.00×: [^)]*\).$/,
+    / 100 clients, 256 B 20000 4.00 10000 4.00 2.00× \(1.94-2.06\) .* With 256 B, the rate stayed level from 20000 ops\/s for 100 clients to 21000 ops\/s for 1000 clients. With 4096 B, the rate fell by 23% from 5200 ops\/s for 100 clients to 4000 ops\/s for 1000 clients. Against b, a won in throughput \(8 of 8 cases, closest 2.00×: [^)]*\).$/,
   );
 
   const small = curve("a", 1).slice(0, 9);
@@ -121,7 +121,12 @@ test("the answer for eight points fits a terminal, however many warnings there a
 test("a long answer omits its empty line to make room for the warnings", () => {
   const table = { title: "put", head: ["point"], rows: Array(8).fill(["row"]), note: "A note." };
   const sentences = Array(5).fill("A sentence.");
-  const lines = answerLines({ tables: [table], sentences, warnings: ["one", "two", "three"] });
+  const lines = answerLines({
+    targetLines: [],
+    tables: [table],
+    sentences,
+    warnings: ["one", "two", "three"],
+  });
   assert.equal(lines.length, 18, lines.join("\n"));
 });
 

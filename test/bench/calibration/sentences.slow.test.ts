@@ -112,11 +112,11 @@ for (const [name, [results, sentence]] of Object.entries(trends)) {
 }
 
 test("a failed point has no latency, is never the fastest, and is a cross in the chart", async () => {
-  assert.match(answer(failing), /model completed no operation/);
+  assert.match(answer(failing), /model FAILED 0.00 - - - /);
   assert.match(formatCsv(failing), /,3,0,0,0,,,/);
 
   const fast = await sweep({ delayMs: 100, errorShare: 0.1 }, byClients(30));
-  assert.match(answer(fast), /270 per second .* but requests failed/);
+  assert.match(answer(fast), /model FAILED 270 .* 90 operations failed/);
   assert.match(
     answer([...saturated, ...fast]),
     /No point without errors clearly had the highest rate: \S+ ops\/s for [12]0 clients/,

@@ -5,10 +5,10 @@ import { test } from "node:test";
 import { answerLines, buildAnswer } from "../../../bench/report/answer.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { scaled } from "../../support/scale.ts";
-import { type Experiment, generateExperiment, type ListName } from "./experiment.ts";
-import { listLine, listValid, sentenceChecks } from "./sentences.ts";
+import { type Experiment, generateExperiment } from "./experiment.ts";
+import { sentenceChecks } from "./sentences.ts";
 import { checkTable } from "./tables.ts";
-import { hasFailed, parse } from "./truth.ts";
+import { parse } from "./truth.ts";
 import { checkVerdict, type Sides } from "./verdict.ts";
 
 const firstSeed = Number(process.env.QUORLET_SEED ?? 1);
@@ -46,15 +46,11 @@ function checkText(experiment: Experiment, text: string): readonly string[] {
   assert.equal(verdict !== undefined, sides !== undefined);
   if (sides && verdict) checkVerdict(experiment, sides, verdict);
 
-  const compared = new Set<ListName>();
   const sentences = overview ? overview.split(/(?<=\.) /) : [];
-  const patterns = sentences.map((sentence) => checkSentence(experiment, sentence, compared));
-
-  assertListsAreCompared(experiment, compared);
-  return patterns;
+  return sentences.map((sentence) => checkSentence(experiment, sentence));
 }
 
-function checkSentence(experiment: Experiment, sentence: string, compared: Set<ListName>): string {
+function checkSentence(experiment: Experiment, sentence: string): string {
   const [scope, clause = ""] = parse(
     sentence,
     /^(?:With (.+?), (?=the |more |requests |too ))?(.+)\.$/,
@@ -64,7 +60,7 @@ function checkSentence(experiment: Experiment, sentence: string, compared: Set<L
     const match = new RegExp(`^${pattern}$`, "i").exec(clause);
     if (match === null) continue;
 
-    check({ experiment, scope, compared }, ...match.slice(1));
+    check({ experiment, scope }, ...match.slice(1));
     return pattern;
   }
   assert.fail(`cannot check "${sentence}"`);
@@ -84,21 +80,6 @@ function findSides({ lists, own, peers }: Experiment): Sides | undefined {
     second: `${before.runs[0]?.name}`,
     pairs: [[after, before]],
   };
-}
-
-/** An axis of load has its trend instead, and two points have the sentence about the best. */
-function assertListsAreCompared(experiment: Experiment, compared: ReadonlySet<ListName>): void {
-  const valid = listValid(experiment);
-  if (valid.length <= 2) return;
-
-  for (const [at, list] of experiment.lists.entries()) {
-    if (at === 0 && (list === "rate" || list === "clients")) continue;
-
-    const isComparable = valid.some(
-      (point) => listLine(experiment, point, list).filter((one) => !hasFailed(one)).length > 1,
-    );
-    assert.equal(compared.has(list), isComparable, `the values of ${list} are compared`);
-  }
 }
 
 function checkWarnings({ results }: Experiment, warnings: readonly string[]): void {

@@ -1,7 +1,7 @@
 // The sentences that an answer may have about its own points, each with the check of its claim.
 import assert from "node:assert/strict";
 import type { BenchResult } from "../../../bench/result.ts";
-import { type Experiment, type ListName, nameValue, type Point } from "./experiment.ts";
+import type { Experiment, Point } from "./experiment.ts";
 import {
   assertFigure,
   assertNumber,
@@ -19,8 +19,6 @@ interface Context {
   readonly experiment: Experiment;
   /** The settings after the sentence's opening "With". */
   readonly scope: string | undefined;
-  /** Collects the lists whose values the sentences have compared. */
-  readonly compared: Set<ListName>;
 }
 
 type Check = (context: Context, ...groups: (string | undefined)[]) => void;
@@ -48,7 +46,6 @@ export const sentenceChecks: Readonly<Record<string, Check>> = {
       const isClear = checkRanking(context, claim, among, best, other);
       assert.ok(!isClear, "the best point is clearly ahead");
     },
-  [`the (rate|p99) went from (${measured}) to (.+)`]: checkSeries,
 
   [`the rate still rose ${span}(, but did not reach the offered rate)?`]: (
     context,
@@ -114,16 +111,12 @@ export const sentenceChecks: Readonly<Record<string, Check>> = {
   },
 };
 
-export const listValid = ({ own }: Experiment): readonly Point[] =>
+const listValid = ({ own }: Experiment): readonly Point[] =>
   own.filter((point) => !hasFailed(point));
 
-/** The own points that differ from this one only in one list, which is the axis by default. */
-export function listLine(
-  { own, lists }: Experiment,
-  point: Point | undefined,
-  varied = lists[0],
-): readonly Point[] {
-  const fixed = lists.filter((list) => list !== varied);
+/** The own points that differ from this one only on the axis. */
+function listLine({ own, lists }: Experiment, point: Point | undefined): readonly Point[] {
+  const fixed = lists.slice(1);
   return own.filter(({ values }) => fixed.every((list) => values[list] === point?.values[list]));
 }
 
@@ -172,30 +165,6 @@ function checkRanking(
   });
   assert.equal(other, rival ?? others[0]);
   return rival === undefined;
-}
-
-function checkSeries(context: Context, ...[name, from, to]: (string | undefined)[]): void {
-  const { experiment, compared } = context;
-  const figure = name === "p99" ? "p99 latency" : "throughput";
-  const first = readPoint(context, from, figure);
-
-  const others = (to ?? "").split(/(?<=\))(?:, | and )/).map((change) => {
-    const [text, printed, noise] = parse(change, /^(.+) \(([\d.]+)×(, within noise)?\)$/);
-    const point = readPoint(context, text, figure);
-    const { estimate, isNoise } = divide(point, first, figure);
-
-    assertNumber(printed, estimate);
-    assert.equal(noise !== undefined, isNoise);
-    return point;
-  });
-
-  const list = experiment.lists.find((one) =>
-    from?.endsWith(` for ${nameValue(one, first.values[one])}`),
-  );
-  assert.ok(list);
-  const line = listLine(experiment, first, list).filter((point) => !hasFailed(point));
-  assert.deepEqual([first, ...others], line);
-  compared.add(list);
 }
 
 /** A trend ends at the highest load. @returns also the points of its line, without failures. */
