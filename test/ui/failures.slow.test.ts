@@ -72,6 +72,24 @@ describe("the dashboard reports failures", { skip, concurrency: 2 }, () => {
     await tab.waitForText("m2 was removed", "Events");
   });
 
+  test("the error of an action is in sight, and a late fourth member runs", async () => {
+    await using cluster = await Cluster.start({ ui: "write" });
+    await using tab = await open(cluster, "cluster");
+    const height = 720;
+    await tab.page.setViewportSize({ width: 1280, height });
+    await tab.waitForText("3 of 3 up");
+
+    const leader = await cluster.leader();
+    const followers = cluster.members.map(({ name }) => name).filter((one) => one !== leader.name);
+    await hangDisks(cluster, ...followers);
+    await tab.button("Add member").click();
+    const box = (await tab.page.getByText(warning).boundingBox()) ?? assert.fail();
+    assert.ok(box.y + box.height <= height, `the error begins at ${box.y} px`);
+
+    await tab.button("Heal all").click();
+    await tab.waitForText("4 of 4 up");
+  });
+
   test("a member that never started is removed, and one without the leader is named", async () => {
     await using cluster = await Cluster.start({ ui: "write", changePolicy: { strict: false } });
     const client = cluster.client();
