@@ -4,11 +4,11 @@ import assert from "node:assert/strict";
 import { chownSync, existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
+import { MemberProcess } from "../../bench/harness/memberProcess.ts";
 import { freePorts } from "../../bench/harness/ports.ts";
 import { stateDirectory } from "../../src/storage/directory/dataDir.ts";
 import { ownCtl } from "../cli/testEnvironment.ts";
 import { engines } from "../storage/lmdb/storeFixture.ts";
-import { MemberProcess } from "../support/servers/memberProcess.ts";
 import { UserSession } from "./movedCluster.ts";
 
 for (const engine of engines) {

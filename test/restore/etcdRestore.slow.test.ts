@@ -6,13 +6,13 @@ import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
+import { initialClusterFlag } from "../../bench/harness/memberProcess.ts";
 import { ownCtl } from "../cli/testEnvironment.ts";
 import { etcdctl, findEtcdctls, noEtcdctlReason } from "../support/clients/etcdctl.ts";
 import { serverEntry } from "../support/paths.ts";
 import { base64, dumpState, everything, fill, Gateway } from "../support/sampleState.ts";
 import { scaled } from "../support/scale.ts";
 import { Etcd, findCurrentEtcds } from "../support/servers/etcd.ts";
-import { initialClusterFlag } from "../support/servers/memberProcess.ts";
 import { MemberProcesses } from "../support/servers/memberProcesses.ts";
 import { retryTransient } from "../support/turns.ts";
 

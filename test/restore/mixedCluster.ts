@@ -4,13 +4,13 @@ import assert from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { freePorts } from "../../bench/harness/ports.ts";
-import { removeDir, tempDir } from "../../bench/harness/tempDir.ts";
 import {
   initialClusterFlag,
   type MemberOptions,
   MemberProcess,
-} from "../support/servers/memberProcess.ts";
+} from "../../bench/harness/memberProcess.ts";
+import { freePorts } from "../../bench/harness/ports.ts";
+import { removeDir, tempDir } from "../../bench/harness/tempDir.ts";
 import { retryTransient } from "../support/turns.ts";
 import { UserSession } from "./movedCluster.ts";
 

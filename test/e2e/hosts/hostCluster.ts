@@ -2,13 +2,13 @@
 import assert from "node:assert/strict";
 import { dirname } from "node:path";
 import type { Environment } from "../../../bench/harness/child.ts";
-import { removeDir } from "../../../bench/harness/tempDir.ts";
-import { decodeMessage, encodeMessage } from "../../support/messages.ts";
 import {
   initialClusterFlag,
   MemberProcess,
   outputOf,
-} from "../../support/servers/memberProcess.ts";
+} from "../../../bench/harness/memberProcess.ts";
+import { removeDir } from "../../../bench/harness/tempDir.ts";
+import { decodeMessage, encodeMessage } from "../../support/messages.ts";
 import { retryTransient } from "../../support/turns.ts";
 import { fieldsOf, listOf } from "../chaos/call.ts";
 import { GrpcSession } from "../chaos/grpcSession.ts";

@@ -5,6 +5,11 @@ import { cpSync, existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Child } from "../../../bench/harness/child.ts";
+import {
+  initialClusterFlag,
+  MemberProcess,
+  outputOf,
+} from "../../../bench/harness/memberProcess.ts";
 import { requireEtcd } from "../../../bench/harness/programs.ts";
 import { removeDir, tempDir } from "../../../bench/harness/tempDir.ts";
 import { connect } from "../../../src/client/connect.ts";
@@ -19,11 +24,6 @@ import type {
 } from "../../simulator/operator/hosts.ts";
 import { allHosts } from "../../simulator/operator/operator.ts";
 import { serverEntry } from "../../support/paths.ts";
-import {
-  initialClusterFlag,
-  MemberProcess,
-  outputOf,
-} from "../../support/servers/memberProcess.ts";
 
 const electionMs = 500;
 const startMsMax = 60_000;

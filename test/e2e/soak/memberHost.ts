@@ -3,9 +3,9 @@
 import { join } from "node:path";
 import { type ControlGroup, ownControlGroups } from "../../../bench/conditions/controlGroups.ts";
 import type { Child, Environment } from "../../../bench/harness/child.ts";
+import { MemberProcess } from "../../../bench/harness/memberProcess.ts";
 import { freePorts } from "../../../bench/harness/ports.ts";
 import { type MetricValues, metricValues } from "../../../src/admin/metrics/metricValues.ts";
-import { MemberProcess } from "../../support/servers/memberProcess.ts";
 import type { MemoryLimit } from "./memoryLimit.ts";
 
 const metricsTimeoutMs = 30_000;

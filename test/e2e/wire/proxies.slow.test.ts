@@ -6,6 +6,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { Child } from "../../../bench/harness/child.ts";
+import { initialClusterFlag, MemberProcess } from "../../../bench/harness/memberProcess.ts";
 import { freePorts } from "../../../bench/harness/ports.ts";
 import { silentLog } from "../../../src/base/ports.ts";
 import { fetchMembers } from "../../../src/server/peers/fetchMembers.ts";
@@ -13,7 +14,6 @@ import { PeerTls } from "../../../src/server/tls/peerTls.ts";
 import { ownCtl } from "../../cli/testEnvironment.ts";
 import { CertificateFolder, hasOpenssl } from "../../support/certificates.ts";
 import { projectRoot } from "../../support/paths.ts";
-import { initialClusterFlag, MemberProcess } from "../../support/servers/memberProcess.ts";
 
 const hasProxies = ["nginx", "haproxy"].every((name) => spawnSync(name, ["-v"]).status === 0);
 const skip = !(hasProxies && hasOpenssl()) && "no nginx, haproxy or openssl on the path";

@@ -1,16 +1,16 @@
 // A cluster of `MemberProcess`es on the loopback interface, named m1, m2 and so on.
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { freePorts } from "../../../bench/harness/ports.ts";
-import { removeDir, tempDir } from "../../../bench/harness/tempDir.ts";
-import type { StoreEngine } from "../../../src/storage/engineNames.ts";
-import { engines } from "../../storage/lmdb/storeFixture.ts";
 import {
   initialClusterFlag,
   type MemberOptions,
   MemberProcess,
   outputOf,
-} from "./memberProcess.ts";
+} from "../../../bench/harness/memberProcess.ts";
+import { freePorts } from "../../../bench/harness/ports.ts";
+import { removeDir, tempDir } from "../../../bench/harness/tempDir.ts";
+import type { StoreEngine } from "../../../src/storage/engineNames.ts";
+import { engines } from "../../storage/lmdb/storeFixture.ts";
 
 /** @param peerAddress a free host:port, which is the peer URL's by default. */
 type OptionsOf = (position: number, peerAddress: string) => MemberOptions;

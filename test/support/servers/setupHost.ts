@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import type { Child, Environment } from "../../../bench/harness/child.ts";
-import { MemberProcess } from "./memberProcess.ts";
+import { MemberProcess } from "../../../bench/harness/memberProcess.ts";
 
 export const timeoutMs = 60_000;
 

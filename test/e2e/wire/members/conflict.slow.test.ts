@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { initialClusterFlag } from "../../../../bench/harness/memberProcess.ts";
 import { tempDir } from "../../../../bench/harness/tempDir.ts";
 import { ownCtl } from "../../../cli/testEnvironment.ts";
-import { initialClusterFlag } from "../../../support/servers/memberProcess.ts";
 import { retryTransient } from "../../../support/turns.ts";
 import { addMember, createHosts, fetchPage, runCommand, succeed } from "./growingCluster.ts";
 

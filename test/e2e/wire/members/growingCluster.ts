@@ -1,10 +1,10 @@
 // Three hosts with etcd's flags, which a test starts and adds one at a time.
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
+import { initialClusterFlag, MemberProcess } from "../../../../bench/harness/memberProcess.ts";
 import { freePorts } from "../../../../bench/harness/ports.ts";
 import { tempDir } from "../../../../bench/harness/tempDir.ts";
 import { ownCtl } from "../../../cli/testEnvironment.ts";
-import { initialClusterFlag, MemberProcess } from "../../../support/servers/memberProcess.ts";
 import { retryTransient } from "../../../support/turns.ts";
 
 export async function createHosts(

@@ -4,12 +4,12 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { initialClusterFlag, type MemberProcess } from "../../../../bench/harness/memberProcess.ts";
 import { freePorts } from "../../../../bench/harness/ports.ts";
 import { tempDir } from "../../../../bench/harness/tempDir.ts";
 import { connect } from "../../../../src/client/connect.ts";
 import { ownCtl } from "../../../cli/testEnvironment.ts";
 import { numberOf, parseMetrics } from "../../../support/metricsPage.ts";
-import { initialClusterFlag, type MemberProcess } from "../../../support/servers/memberProcess.ts";
 import { retryTransient } from "../../../support/turns.ts";
 import { addMember, createHosts, fetchPage, runCommand, succeed } from "./growingCluster.ts";
 

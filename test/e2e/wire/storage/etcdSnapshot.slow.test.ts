@@ -7,6 +7,7 @@ import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
+import { initialClusterFlag } from "../../../../bench/harness/memberProcess.ts";
 import { tempDir } from "../../../../bench/harness/tempDir.ts";
 import { Cluster } from "../../../../src/quorlet.ts";
 import { UserSession } from "../../../restore/movedCluster.ts";
@@ -17,7 +18,6 @@ import { WireClient } from "../../../support/clients/wireClient.ts";
 import { serverEntry } from "../../../support/paths.ts";
 import { base64, dumpState, fill, Gateway } from "../../../support/sampleState.ts";
 import { Etcd, etcdutlOf, findCurrentEtcds } from "../../../support/servers/etcd.ts";
-import { initialClusterFlag } from "../../../support/servers/memberProcess.ts";
 import { MemberProcesses } from "../../../support/servers/memberProcesses.ts";
 import { retryTransient } from "../../../support/turns.ts";
 

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
+import { MemberProcess } from "../../../../bench/harness/memberProcess.ts";
 import { freePorts } from "../../../../bench/harness/ports.ts";
 import { tempDir } from "../../../../bench/harness/tempDir.ts";
 import { MemberId } from "../../../../src/base/brand.ts";
@@ -16,7 +17,6 @@ import { fetchMembers } from "../../../../src/server/peers/fetchMembers.ts";
 import { listenForPeers } from "../../../../src/server/peers/peerListener.ts";
 import { SocketLink } from "../../../../src/server/peers/socket.ts";
 import { PeerTls } from "../../../../src/server/tls/peerTls.ts";
-import { MemberProcess } from "../../../support/servers/memberProcess.ts";
 import { retryTransient } from "../../../support/turns.ts";
 import { rootFile, type Settings } from "./rows.ts";
 

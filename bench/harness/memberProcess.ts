@@ -1,9 +1,9 @@
 // One member in a child process, across its restarts, and the other commands that run on its host.
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { Child, type Environment } from "../../../bench/harness/child.ts";
-import { tempDir } from "../../../bench/harness/tempDir.ts";
-import { serverEntry } from "../paths.ts";
+import { Child, type Environment } from "./child.ts";
+import { quorlet } from "./programs.ts";
+import { tempDir } from "./tempDir.ts";
 
 /** The user's variables describe another cluster. */
 const userVariable = /^(ETCD|QUORLET_JOIN|JOURNAL_STREAM|NOTIFY_SOCKET)/;
@@ -36,7 +36,7 @@ export class MemberProcess implements AsyncDisposable {
   flags: string[];
   prefix: readonly string[];
   /** May be replaced by etcd or by an earlier release. */
-  executable: readonly string[] = [process.execPath, serverEntry];
+  executable: readonly string[] = [process.execPath, quorlet.path];
   readonly #options: MemberOptions;
   readonly #children: Child[] = [];
   #server: Child | undefined;
