@@ -1,27 +1,41 @@
 // One member in a child process, across its restarts, and the other commands that run on its host.
-import assert from "node:assert/strict";
 import { join } from "node:path";
 import { Child, type Environment } from "./child.ts";
-import { quorlet } from "./programs.ts";
+import { type Program, quorlet } from "./programs.ts";
 import { tempDir } from "./tempDir.ts";
 
 /** The user's variables describe another cluster. */
 const userVariable = /^(ETCD|QUORLET_JOIN|JOURNAL_STREAM|NOTIFY_SOCKET)/;
 
+export const readyLines = {
+  quorlet: /^ready ETCDCTL_ENDPOINTS=(\S*)/,
+  etcd: /ready to serve client requests|serving client traffic/,
+} as const;
+
 export interface MemberOptions {
+  /** By default, this build of Quorlet. It is read at each start. */
+  readonly program?: Program;
   readonly name?: string;
   /** Default: in a temporary directory. */
   readonly dataDir?: string;
   /** The host:port for clients. Default: another loopback port at each start. */
   readonly endpoint?: string;
+  /** Scheme of the client URL. */
+  readonly scheme?: "http" | "https" | undefined;
   readonly peerUrl?: string;
   /** Default: `peerUrl`. */
   readonly peerListenUrl?: string;
   /** In addition to those for its name, directory and addresses. */
   readonly flags?: readonly string[];
+  /** The flags of all members of its cluster. They are read at each start. */
+  readonly clusterFlags?: readonly string[] | undefined;
   /** A command that runs the rest of its arguments, for example in a network namespace. */
   readonly prefix?: readonly string[];
-  readonly env?: Environment;
+  readonly env?: Environment | undefined;
+  /** A module that Quorlet loads first. It receives the messages of `Child.ask`. */
+  readonly agent?: URL | undefined;
+  /** Runs as soon as the server's process exists. */
+  readonly onLaunch?: (pid: number) => void;
   /** How long to wait for a line of output. */
   readonly waitMsMax?: number;
 }
@@ -31,15 +45,14 @@ export class MemberProcess implements AsyncDisposable {
   readonly dataDir: string;
   /** Port 0 is replaced by the actual port when the member is ready. */
   endpoint: string;
-  /** This and the next three fields apply to the next start. */
+  /** This and the next two fields apply to the next start. */
   peerUrl: string;
   flags: string[];
   prefix: readonly string[];
-  /** May be replaced by etcd or by an earlier release. */
-  executable: readonly string[] = [process.execPath, quorlet.path];
   readonly #options: MemberOptions;
   readonly #children: Child[] = [];
   #server: Child | undefined;
+  #executable: readonly string[] | undefined;
 
   constructor(options: MemberOptions = {}) {
     this.#options = options;
@@ -51,9 +64,23 @@ export class MemberProcess implements AsyncDisposable {
     this.prefix = options.prefix ?? [];
   }
 
+  /** The command that runs the program. Setting it replaces the program from the next start on. */
+  get executable(): readonly string[] {
+    if (this.#executable !== undefined) return this.#executable;
+
+    const { program = quorlet, agent } = this.#options;
+    if (program.kind === "etcd") return [program.path, "--logger=zap", "--log-outputs=stderr"];
+    return [process.execPath, ...(agent ? ["--import", agent.href] : []), program.path];
+  }
+
+  set executable(words: readonly string[]) {
+    this.#executable = words;
+  }
+
   /** The server's latest process. */
   get child(): Child {
-    return this.#server ?? assert.fail(`${this.name} was never started`);
+    if (this.#server === undefined) throw new Error(`${this.name} was never started`);
+    return this.#server;
   }
 
   get isRunning(): boolean {
@@ -73,12 +100,14 @@ export class MemberProcess implements AsyncDisposable {
 
   /** The server's command line in etcd's syntax. */
   get serverFlags(): readonly string[] {
+    const { scheme = "http", clusterFlags = [] } = this.#options;
     return [
       ...this.identityFlags,
       `--listen-peer-urls=${this.#options.peerListenUrl ?? this.peerUrl}`,
-      `--listen-client-urls=http://${this.#listenAddress}`,
-      `--advertise-client-urls=http://${this.#listenAddress}`,
+      `--listen-client-urls=${scheme}://${this.#listenAddress}`,
+      `--advertise-client-urls=${scheme}://${this.#listenAddress}`,
       ...this.flags,
+      ...clusterFlags,
     ];
   }
 
@@ -87,7 +116,12 @@ export class MemberProcess implements AsyncDisposable {
     const [command = "", ...args] = [...this.prefix, ...words];
     const unset = Object.keys(process.env).filter((name) => userVariable.test(name));
     const inherited = Object.fromEntries(unset.map((name) => [name, undefined]));
-    const child = new Child({ command, args, env: { ...inherited, ...this.#options.env, ...env } });
+    const child = new Child({
+      command,
+      args,
+      hasChannel: this.#options.agent !== undefined,
+      env: { ...inherited, ...this.#options.env, ...env },
+    });
     this.#children.push(child);
     return child;
   }
@@ -95,6 +129,7 @@ export class MemberProcess implements AsyncDisposable {
   /** Starts the server without waiting for it. */
   launch(args = this.serverFlags): Child {
     this.#server = this.spawn([...this.executable, ...args]);
+    if (this.#server.pid !== 0) this.#options.onLaunch?.(this.#server.pid);
     return this.#server;
   }
 
@@ -105,14 +140,19 @@ export class MemberProcess implements AsyncDisposable {
   }
 
   async ready(): Promise<this> {
-    const [, endpoint = ""] = await this.says(/^ready ETCDCTL_ENDPOINTS=(?:http:\/\/)?([^,\s]*)/);
-    if (this.#listenAddress.endsWith(":0")) this.endpoint = endpoint;
+    const { kind } = this.#options.program ?? quorlet;
+    const failure = `member ${this.name} did not start`;
+    const [, endpoints = ""] = await this.says(readyLines[kind], failure);
+    if (this.#listenAddress.endsWith(":0")) {
+      this.endpoint = endpoints.replace(/^http:\/\/|,.*/g, "");
+    }
     return this;
   }
 
   /** Waits for a matching line of the server, which it may have printed already. */
-  says(pattern: RegExp): Promise<RegExpExecArray> {
-    return this.child.line({ pattern, timeoutMs: this.#options.waitMsMax ?? 60_000 });
+  says(pattern: RegExp, failure?: string): Promise<RegExpExecArray> {
+    const timeoutMs = this.#options.waitMsMax ?? 60_000;
+    return this.child.line({ pattern, timeoutMs, ...(failure && { failure }) });
   }
 
   /** Sends SIGTERM to the server, and waits for its exit. */

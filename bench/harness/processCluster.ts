@@ -1,26 +1,33 @@
 // A Quorlet or etcd cluster in child processes on the loopback interface, for tests and benchmarks.
 import { join } from "node:path";
-import { Child, type Environment } from "./child.ts";
+import type { Environment } from "./child.ts";
+import {
+  initialClusterFlag,
+  type MemberOptions,
+  MemberProcess,
+  readyLines,
+} from "./memberProcess.ts";
 import { freePorts } from "./ports.ts";
 import { type Program, quorlet } from "./programs.ts";
 import { removeDir, tempDir } from "./tempDir.ts";
 
-const startTimeoutMs = 60_000;
 /** Another process may take a free port before the member listens on it. */
 const startAttemptsMax = 3;
-const readyLines = {
-  quorlet: /^ready ETCDCTL_ENDPOINTS=(\S+)/,
-  etcd: /ready to serve client requests|serving client traffic/,
-};
 
 export interface ProcessClusterOptions {
-  /** The server to start; by default, this build of Quorlet. */
+  /** The server to start; by default, this build of Quorlet. It is read at each start. */
   readonly program?: Program;
   /** The number of members; 3 by default. */
   readonly members?: number;
   /** Runs all members in the process of member 0, with `quorlet dev`. Ignored for etcd. */
   readonly threads?: boolean;
+  /** The flags of all members. They are read at each start. */
   readonly flags?: readonly string[];
+  /**
+   * Overrides the options of single members.
+   * @param peerAddress a free host:port, which is the peer URL's by default.
+   */
+  readonly member?: (member: number, peerAddress: string) => MemberOptions;
 
   /** This directory is used as it is, and kept afterwards. The default is a temporary one. */
   readonly dataDir?: string | undefined;
@@ -42,31 +49,22 @@ export interface ProcessClusterOptions {
   readonly prepare?: (identityFlags: readonly string[]) => Promise<unknown>;
 }
 
-interface Member {
-  readonly name: string;
-  readonly peerListenUrl: string;
-  readonly peerUrl: string;
-  endpoint: string;
-  /** Whether it joins a running cluster at its first start. */
-  isJoining: boolean;
-  child?: Child;
-}
-
-/** Members are numbered from 0, and keep their ports and data across restarts. */
+/**
+ * Members are numbered from 0, and named m1, m2 and so on. They keep their ports and data across
+ * restarts.
+ */
 export class ProcessCluster implements AsyncDisposable {
   readonly name: string;
   readonly folder: string;
   readonly #options: ProcessClusterOptions;
   readonly #program: Program;
   readonly #isThreaded: boolean;
-  readonly #initialCount: number;
-  readonly #members: Member[] = [];
+  readonly #members: MemberProcess[] = [];
 
   private constructor(options: ProcessClusterOptions) {
     this.#options = options;
     this.#program = options.program ?? quorlet;
     this.#isThreaded = options.threads === true && this.#program.kind === "quorlet";
-    this.#initialCount = options.members ?? 3;
     this.name = this.#program.name;
     this.folder = options.dataDir ?? tempDir(options.parentDir);
   }
@@ -74,21 +72,42 @@ export class ProcessCluster implements AsyncDisposable {
   /** Resolves when every member is ready. @throws with the output of a member that is not. */
   static async start(options: ProcessClusterOptions = {}): Promise<ProcessCluster> {
     for (let attempt = 1; ; attempt++) {
-      const cluster = new ProcessCluster(options);
+      let cluster: ProcessCluster | undefined;
       try {
-        await cluster.#allocate(cluster.#initialCount);
-        await Promise.all(cluster.all.map((at) => options.prepare?.(cluster.#identityFlags(at))));
+        cluster = await ProcessCluster.unstarted(options);
         await cluster.restart();
         return cluster;
       } catch (error) {
-        await cluster.kill9();
+        await cluster?.kill9();
         if (!/in use|EADDRINUSE/.test(`${error}`) || attempt === startAttemptsMax) throw error;
       }
     }
   }
 
+  /** Reserves the ports and runs `prepare`, but starts no member. */
+  static async unstarted(options: ProcessClusterOptions = {}): Promise<ProcessCluster> {
+    const cluster = new ProcessCluster(options);
+    for (let count = options.members ?? 3; count > 0; count--) await cluster.#addMember();
+
+    const { members } = cluster;
+    const initialCluster = initialClusterFlag(members);
+    for (const { flags } of members) flags.push(initialCluster, "--initial-cluster-state=new");
+    await Promise.all(
+      members.map(({ identityFlags }) => options.prepare?.([...identityFlags, initialCluster])),
+    );
+    return cluster;
+  }
+
+  get members(): readonly MemberProcess[] {
+    return this.#members;
+  }
+
   get all(): readonly number[] {
     return [...this.#members.keys()];
+  }
+
+  get names(): readonly string[] {
+    return this.#members.map(({ name }) => name);
   }
 
   /** host:port of each member. */
@@ -107,80 +126,66 @@ export class ProcessCluster implements AsyncDisposable {
 
   /** Recent output of all members, for failure messages. */
   get output(): string {
-    return this.#members.flatMap(({ child }) => child?.output ?? []).join("\n");
+    return this.#members.flatMap(({ output }) => output || []).join("\n");
   }
 
-  member(at: number): Member {
-    const member = this.#members[at];
-    if (member === undefined) throw new RangeError(`the cluster has no member ${at}`);
+  /** @param key its number or its name. */
+  member(key: number | string): MemberProcess {
+    const member = this.#members.find(({ name }, at) => at === key || name === key);
+    if (member === undefined) throw new RangeError(`the cluster has no member ${key}`);
     return member;
   }
 
   /** @returns 0 if the member is not running. */
   pid(at: number): number {
-    const { child } = this.member(at);
-    return child?.running ? child.pid : 0;
+    const member = this.member(at);
+    return member.isRunning ? member.child.pid : 0;
   }
 
   dataDir(at: number): string {
-    return join(this.folder, this.member(at).name);
+    return this.member(at).dataDir;
   }
 
   /** Starts a member without waiting for it. */
   spawn(at: number): void {
-    if (this.#isThreaded && at > 0) return;
-
-    const { kind, path } = this.#program;
-    const { flags = [], env, onSpawn, agent } = this.#options;
-    const args: string[] = [];
-    if (agent) args.push("--import", agent.href);
-    if (kind === "etcd") args.push("--logger=zap", "--log-outputs=stderr");
-    else args.push(path);
-    const memberArgs = this.#isThreaded ? this.#devArguments() : this.#serverFlags(at);
-    args.push(...memberArgs, ...flags);
-
-    // The user's variables describe another server, possibly with its data directory.
-    const unset = Object.keys(process.env).filter((name) => name.startsWith("ETCD_"));
-    this.member(at).child = new Child({
-      command: kind === "etcd" ? path : process.execPath,
-      hasChannel: agent !== undefined,
-      args,
-      env: { ...Object.fromEntries(unset.map((name) => [name, undefined])), ...env?.(at) },
-    });
-    if (this.pid(at) !== 0) onSpawn?.(at, this.pid(at));
+    if (!this.#isThreaded) this.member(at).launch();
+    else if (at === 0) this.member(at).launch(this.#devArguments());
   }
 
   /** Starts a member and waits until it is ready. */
   async run(at: number): Promise<void> {
     this.spawn(at);
-    const pattern = readyLines[this.#program.kind];
-    const { name, child } = this.member(at);
-    const failure = this.#isThreaded ? "the cluster did not start" : `member ${name} did not start`;
-    const ready = await child?.line({ pattern, timeoutMs: startTimeoutMs, failure });
-    if (!this.#isThreaded) return;
-
-    for (const [i, endpoint] of ready?.[1]?.split(",").entries() ?? []) {
-      this.member(i).endpoint = endpoint;
+    if (!this.#isThreaded) {
+      await this.member(at).ready();
+    } else if (at === 0) {
+      const [, endpoints = ""] = await this.member(0).says(
+        readyLines.quorlet,
+        "the cluster did not start",
+      );
+      for (const [i, endpoint] of endpoints.split(",").entries()) {
+        this.member(i).endpoint = endpoint;
+      }
     }
   }
 
-  /** Reserves ports for another member. Call `run` after `member add`. */
-  async plan(): Promise<{ name: string; peerUrl: string; run: () => Promise<void> }> {
-    await this.#allocate(1);
-    const at = this.#members.length - 1;
-    return { ...this.member(at), run: () => this.run(at) };
+  /** Reserves ports for another member, which can run after `member add`. */
+  async plan(): Promise<MemberProcess> {
+    const member = await this.#addMember();
+    member.flags.push(initialClusterFlag(this.#members), "--initial-cluster-state=existing");
+    return member;
   }
 
   /** Sends SIGTERM to one member or to all, and waits for the exit. The data is kept. */
   async stop(at?: number): Promise<void> {
-    await Promise.all(this.#children(at).map((child) => child.stop()));
+    await Promise.all(this.#select(at).map((member) => member.stop()));
   }
 
   /** Sends SIGKILL to one member or to all, and waits for the exit. */
   async kill9(at?: number): Promise<void> {
-    await Promise.all(this.#children(at).map((child) => child.kill9()));
+    await Promise.all(this.#select(at).map((member) => member.kill()));
   }
 
+  /** Stops the members that are running, and starts all. */
   async restart(): Promise<void> {
     await this.stop();
     await Promise.all(this.all.map((at) => this.run(at)));
@@ -194,52 +199,40 @@ export class ProcessCluster implements AsyncDisposable {
     if (this.#options.dataDir === undefined) removeDir(this.folder);
   }
 
-  #children(at: number | undefined): readonly Child[] {
-    return (at === undefined ? this.all : [at]).flatMap((i) => this.member(i).child ?? []);
+  #select(at: number | undefined): readonly MemberProcess[] {
+    return at === undefined ? this.#members : [this.member(at)];
   }
 
-  async #allocate(count: number): Promise<void> {
-    const { peerScheme = "http", peerProxy } = this.#options;
-    const ports = this.#isThreaded ? [] : await freePorts(2 * count);
+  async #addMember(): Promise<MemberProcess> {
+    const { scheme, peerScheme = "http", peerProxy, flags, env, agent, onSpawn } = this.#options;
+    const [client = 0, peer = 0] = this.#isThreaded ? [] : await freePorts(2);
+    const at = this.#members.length;
+    const name = `m${at + 1}`;
+    const proxyPort = await peerProxy?.(at, peer);
 
-    for (let i = 0; i < count; i++) {
-      const [client = 0, peer = 0] = ports.slice(2 * i);
-      const at = this.#members.length;
-      this.#members.push({
-        name: `m${at + 1}`,
-        endpoint: `127.0.0.1:${client}`,
-        isJoining: at >= this.#initialCount,
-        peerListenUrl: `${peerScheme}://127.0.0.1:${peer}`,
-        peerUrl: `${peerScheme}://127.0.0.1:${(await peerProxy?.(at, peer)) ?? peer}`,
-      });
-    }
+    const member = new MemberProcess({
+      name,
+      dataDir: join(this.folder, name),
+      program: this.#program,
+      endpoint: `127.0.0.1:${client}`,
+      scheme,
+      peerUrl: `${peerScheme}://127.0.0.1:${proxyPort ?? peer}`,
+      ...(proxyPort !== undefined && { peerListenUrl: `${peerScheme}://127.0.0.1:${peer}` }),
+      clusterFlags: flags,
+      env: env?.(at),
+      agent,
+      onLaunch: (pid) => onSpawn?.(at, pid),
+      ...this.#options.member?.(at, `127.0.0.1:${peer}`),
+    });
+    this.#members.push(member);
+    return member;
   }
 
   #devArguments(): readonly string[] {
+    const { flags = [] } = this.#options;
     const ports = this.endpoints.map((endpoint) => endpoint.split(":").at(-1));
-    const data = this.#options.flags?.includes("--memory") ? [] : ["--data-dir", this.folder];
-    return ["dev", "--members", `${ports.length}`, "--client-ports", ports.join(), ...data];
-  }
-
-  #identityFlags(at: number): readonly string[] {
-    const known = this.#members.slice(0, Math.max(this.#initialCount, at + 1));
-    const initialCluster = known.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(",");
-    return [
-      `--name=${this.member(at).name}`,
-      `--data-dir=${this.dataDir(at)}`,
-      `--initial-advertise-peer-urls=${this.member(at).peerUrl}`,
-      `--initial-cluster=${initialCluster}`,
-    ];
-  }
-
-  #serverFlags(at: number): readonly string[] {
-    const clientUrl = `${this.#options.scheme ?? "http"}://${this.member(at).endpoint}`;
-    return [
-      ...this.#identityFlags(at),
-      `--listen-client-urls=${clientUrl}`,
-      `--advertise-client-urls=${clientUrl}`,
-      `--listen-peer-urls=${this.member(at).peerListenUrl}`,
-      `--initial-cluster-state=${this.member(at).isJoining ? "existing" : "new"}`,
-    ];
+    const data = flags.includes("--memory") ? [] : ["--data-dir", this.folder];
+    const members = ["--members", `${ports.length}`, "--client-ports", ports.join()];
+    return ["dev", ...members, ...data, ...flags];
   }
 }

@@ -7,6 +7,7 @@ import { emptyBytes } from "../../src/base/bytes.ts";
 import { type Fields, Message } from "../../src/protocol/proto/message.ts";
 import { type Experiment, periodicPuts } from "../experiment/experiment.ts";
 import { retry } from "../experiment/waiting.ts";
+import { initialClusterFlag } from "../harness/memberProcess.ts";
 import type { ProcessCluster } from "../harness/processCluster.ts";
 import type { Program } from "../harness/programs.ts";
 import type { StreamEvents } from "../load/caller.ts";
@@ -80,7 +81,7 @@ async function replace(cluster: ProcessCluster, at: number, leader: string): Pro
 
   const peerURLs = [member.peerUrl];
   await retry(() => call(leader, "Cluster/MemberAdd", { peerURLs }), changeRetries);
-  member.isJoining = true;
+  member.flags = [initialClusterFlag(cluster.members), "--initial-cluster-state=existing"];
   cluster.spawn(at);
 }
 

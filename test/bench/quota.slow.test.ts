@@ -3,13 +3,14 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { after, test } from "node:test";
+import type { ProcessCluster } from "../../bench/harness/processCluster.ts";
 import { metricsPage } from "../../bench/measure/counters.ts";
 import { metricValues } from "../../src/admin/metrics/metricValues.ts";
 import { connect } from "../../src/client/connect.ts";
 import { shortShare } from "../../src/member/store/spaceShortage.ts";
 import { ownCtl } from "../cli/testEnvironment.ts";
 import { serverEntry } from "../support/paths.ts";
-import { type ServedMember, serveMember } from "../support/servers/servedMember.ts";
+import { serveMember } from "../support/servers/servedMember.ts";
 
 const server = await serveMember([`--quota-backend-bytes=${12 << 20}`]);
 const client = connect([server.endpoint]);
@@ -31,11 +32,11 @@ async function bench(
   return { status, stderr, writes: (await client.put("mine", "")).header.revision - before - 1 };
 }
 
-const metric = async ({ endpoint }: ServedMember, name: string): Promise<number> =>
+const metric = async ({ endpoint }: ProcessCluster, name: string): Promise<number> =>
   metricValues(await metricsPage(endpoint, {})).get(name) ?? assert.fail(name);
 
 /** @returns the standard error of a command that ends with this exit code. */
-async function run({ endpoint }: ServedMember, line: string, expected = 0): Promise<string> {
+async function run({ endpoint }: ProcessCluster, line: string, expected = 0): Promise<string> {
   const args = [...line.split(" "), `--endpoints=${endpoint}`];
   const result =
     args[0] === "bench"

@@ -5,6 +5,7 @@ import { readdirSync, readFileSync, truncateSync, writeFileSync } from "node:fs"
 import { join } from "node:path";
 import { test } from "node:test";
 import { Child } from "../../bench/harness/child.ts";
+import type { ProcessCluster } from "../../bench/harness/processCluster.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { connect } from "../../src/client/connect.ts";
 import { serverEntry } from "../support/paths.ts";
@@ -124,9 +125,9 @@ test("snapshot save keeps a file that the new snapshot does not supersede", asyn
   await using one = await Server.start({ members: 1 });
   await using other = await Server.start({ members: 1 });
   const folder = tempDir();
-  const run = (server: Server, ...args: string[]) =>
+  const run = (server: ProcessCluster, ...args: string[]) =>
     ownCtl({ args: [...args, "--endpoints", server.endpoints.join()] });
-  const save = async (server: Server): Promise<string> => {
+  const save = async (server: ProcessCluster): Promise<string> => {
     const { code, stderr } = await run(server, "snapshot", "save", join(folder, "s.db"));
     assert.equal(code, 0, stderr);
     return stderr;

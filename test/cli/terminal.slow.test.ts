@@ -1,12 +1,13 @@
 // Interactive use in a terminal: password prompts, transactions, watches and top.
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
+import type { ProcessCluster } from "../../bench/harness/processCluster.ts";
 import { serverEntry } from "../support/paths.ts";
 import { Server } from "../support/servers/server.ts";
 import { hasTmux, noTmuxReason, Terminal } from "../support/terminal.ts";
 
 const skip = hasTmux() ? false : noTmuxReason;
-const started: { server?: Promise<Server> } = {};
+const started: { server?: Promise<ProcessCluster> } = {};
 
 after(async () => {
   await (await started.server)?.stop();

@@ -7,13 +7,14 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import { initialClusterFlag } from "../../bench/harness/memberProcess.ts";
+import { ProcessCluster } from "../../bench/harness/processCluster.ts";
 import { ownCtl } from "../cli/testEnvironment.ts";
 import { etcdctl, findEtcdctls, noEtcdctlReason } from "../support/clients/etcdctl.ts";
 import { serverEntry } from "../support/paths.ts";
 import { base64, dumpState, everything, fill, Gateway } from "../support/sampleState.ts";
 import { scaled } from "../support/scale.ts";
 import { Etcd, findCurrentEtcds } from "../support/servers/etcd.ts";
-import { MemberProcesses } from "../support/servers/memberProcesses.ts";
+import { onEngines } from "../support/servers/onEngines.ts";
 import { retryTransient } from "../support/turns.ts";
 
 const client = findEtcdctls().at(0);
@@ -35,7 +36,7 @@ for (const { name, binary: etcd, skip } of findCurrentEtcds()) {
     skip: skip || noClient,
   }, async (t) => {
     assert.ok(etcd);
-    await using processes = await MemberProcesses.unstarted(3);
+    await using processes = await ProcessCluster.unstarted({ member: onEngines() });
     const file = join(processes.folder, "snapshot.db");
     await using source = await Etcd.start({ binary: etcd });
     const before = new Gateway(source.endpoints[0] ?? "");
@@ -55,7 +56,7 @@ for (const { name, binary: etcd, skip } of findCurrentEtcds()) {
       const flags = [...identityFlags, initialClusterFlag(processes.members)];
       await run(process.execPath, [serverEntry, "utl", "snapshot", "restore", file, ...flags]);
     }
-    await processes.runAll();
+    await processes.restart();
 
     await using theirs = await Etcd.start({ binary: etcd, snapshot: file });
     const other = new Gateway(theirs.endpoints[0] ?? "");
@@ -121,7 +122,7 @@ interface KeysHash {
   readonly compacted: number;
 }
 
-async function hashOf({ endpoints }: Etcd, revision: number): Promise<KeysHash> {
+async function hashOf({ endpoints }: ProcessCluster, revision: number): Promise<KeysHash> {
   assert.ok(client);
   const args = ["endpoint", "hashkv", "--rev", `${revision}`, "-w", "json"];
   const { stdout, stderr } = await etcdctl({ binary: client, endpoints, args });

@@ -2,19 +2,22 @@
 
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
+import { ProcessCluster } from "../../bench/harness/processCluster.ts";
 import { WireClient } from "../support/clients/wireClient.ts";
 import { decodeMessage, encodeMessage } from "../support/messages.ts";
-import { MemberProcesses } from "../support/servers/memberProcesses.ts";
 
 const readyMsMax = 600_000;
 const pageKeys = 20_000;
 
 /** @param sources of --from-etcd, one for each member. */
-export const moveFrom = (sources: readonly string[]): Promise<MemberProcesses> =>
-  MemberProcesses.start(sources.length, (i) => ({
-    flags: [`--from-etcd=${sources[i]}`],
-    waitMsMax: readyMsMax,
-  }));
+export const moveFrom = (sources: readonly string[]): Promise<ProcessCluster> =>
+  ProcessCluster.start({
+    members: sources.length,
+    member: (i) => ({
+      flags: [`--from-etcd=${sources[i]}`],
+      waitMsMax: readyMsMax,
+    }),
+  });
 
 type Fields = Readonly<Record<string, unknown>>;
 

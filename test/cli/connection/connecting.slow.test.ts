@@ -11,6 +11,7 @@ import {
 import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
 import { after, type TestContext, test } from "node:test";
+import type { ProcessCluster } from "../../../bench/harness/processCluster.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { callMethod } from "../../../src/admin/connection/callMethod.ts";
 import { ClusterConnection } from "../../../src/admin/connection/clusterConnection.ts";
@@ -23,7 +24,7 @@ import { Server } from "../../support/servers/server.ts";
 import { retryTransient } from "../../support/turns.ts";
 import { ownCtl } from "../testEnvironment.ts";
 
-const started: { server?: Promise<Server> } = {};
+const started: { server?: Promise<ProcessCluster> } = {};
 
 after(async () => {
   await (await started.server)?.stop();

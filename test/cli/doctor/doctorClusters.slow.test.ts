@@ -3,12 +3,10 @@
 import assert from "node:assert/strict";
 import { cpSync } from "node:fs";
 import { test } from "node:test";
-import { freePorts } from "../../../bench/harness/ports.ts";
 import { ProcessCluster } from "../../../bench/harness/processCluster.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { Cluster } from "../../../src/quorlet.ts";
 import { findEtcd, noEtcdReason } from "../../support/servers/etcd.ts";
-import { MemberProcesses } from "../../support/servers/memberProcesses.ts";
 import { retryTransient } from "../../support/turns.ts";
 import { ownCtl } from "../testEnvironment.ts";
 
@@ -48,14 +46,11 @@ test("doctor reports the loss of etcd members", { skip: !program && noEtcdReason
 });
 
 test("doctor names the voters for which the members of a new cluster wait", async () => {
-  const endpoints = (await freePorts(4)).map((port) => `127.0.0.1:${port}`);
-  await using cluster = await MemberProcesses.unstarted(4, (i) => ({
-    endpoint: endpoints[i] ?? "",
-  }));
+  await using cluster = await ProcessCluster.unstarted({ members: 4 });
   for (const member of cluster.members.slice(0, 2)) member.launch();
 
   await retryTransient(async () => {
-    const args = ["doctor", `--endpoints=${endpoints.slice(0, 2)}`];
+    const args = ["doctor", `--endpoints=${cluster.endpoints.slice(0, 2)}`];
     const { stdout } = await ownCtl({ tool: "quorlet", args });
     const waits = stdout.replace(/\s+/g, " ").match(/waiting for (m3, m4|m4, m3)\./g);
     assert.equal(waits?.length, 2, stdout);

@@ -83,7 +83,7 @@ test("a member is ready only after the initial corruption check", { skip }, asyn
 
   const timeOf = async (message: string): Promise<number> => {
     const pattern = new RegExp(`^\\{.*"${message}.*`);
-    const match = await cluster.member(0).child?.line({ pattern, timeoutMs: 30_000 });
+    const match = await cluster.member(0).child.line({ pattern, timeoutMs: 30_000 });
     return Date.parse(JSON.parse(match?.[0] ?? "").ts);
   };
   const checkedMs = await timeOf("serving clients without the initial corruption check");

@@ -3,18 +3,19 @@ import assert from "node:assert/strict";
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
+import type { ProcessCluster } from "../../../bench/harness/processCluster.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { connect } from "../../../src/client/connect.ts";
 import { compare, op } from "../../../src/client/kv/txn.ts";
 import { makeUsers, User } from "../../support/clients/user.ts";
 import { WireClient } from "../../support/clients/wireClient.ts";
-import { type ServedMember, serveMember } from "../../support/servers/servedMember.ts";
+import { serveMember } from "../../support/servers/servedMember.ts";
 import { turnsUntil } from "../../support/turns.ts";
 
 const folder = tempDir();
 const path = join(folder, "access");
 const secret = "nobody-may-read-this";
-let member: ServedMember;
+let member: ProcessCluster;
 let wire: WireClient;
 
 before(async () => {

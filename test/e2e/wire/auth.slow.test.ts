@@ -5,6 +5,7 @@ import { readFileSync } from "node:fs";
 import { request as httpsRequest } from "node:https";
 import { after, before, test } from "node:test";
 import { credentials } from "@grpc/grpc-js";
+import type { ProcessCluster } from "../../../bench/harness/processCluster.ts";
 import {
   CertificateFolder,
   hasOpenssl,
@@ -14,13 +15,13 @@ import {
 import { makeUsers, textOf, User } from "../../support/clients/user.ts";
 import { WireClient } from "../../support/clients/wireClient.ts";
 import { decodeMessage, encodeMessage } from "../../support/messages.ts";
-import { type ServedMember, serveMember } from "../../support/servers/servedMember.ts";
+import { serveMember } from "../../support/servers/servedMember.ts";
 import { Server } from "../../support/servers/server.ts";
 
 const denied = "7 etcdserver: permission denied";
 const nobody = "3 etcdserver: user name is empty";
 
-let member: ServedMember;
+let member: ProcessCluster;
 let anonymous: User;
 let root: User;
 let ann: User;

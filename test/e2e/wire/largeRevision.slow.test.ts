@@ -6,16 +6,17 @@ import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
 import { after, before, test } from "node:test";
 import { WebSocket } from "ws";
+import type { ProcessCluster } from "../../../bench/harness/processCluster.ts";
 import { type Client, connect, op } from "../../../src/client.ts";
 import { WatchClient } from "../../support/clients/watchClient.ts";
-import { type ServedMember, serveMember } from "../../support/servers/servedMember.ts";
+import { serveMember } from "../../support/servers/servedMember.ts";
 
 /** With their previous values, the events have three times the 6 MiB that the member may keep. */
 const keys = Array.from({ length: 600 }, (_, i) => `k/${`${i}`.padStart(3, "0")}`);
 const valueFor = (key: string): string => key.repeat(6_000);
 const patient = { timeoutMs: 120_000 };
 
-let member: ServedMember;
+let member: ProcessCluster;
 let address: string;
 let client: Client;
 let revision: number;

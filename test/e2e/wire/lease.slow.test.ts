@@ -1,6 +1,7 @@
 // Leases over gRPC, the same asked of Quorlet and of a real etcd; and their end, with its events.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
+import type { ProcessCluster } from "../../../bench/harness/processCluster.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { KeepAliveClient } from "../../support/clients/leaseClient.ts";
 import { WatchClient } from "../../support/clients/watchClient.ts";
@@ -192,7 +193,7 @@ const unusualCalls: readonly Call[] = [
 ];
 
 /** Shared by all comparisons: both receive the same requests, so their states stay equal. */
-const kept: { oracle?: Etcd; subject?: Server } = {};
+const kept: { oracle?: ProcessCluster; subject?: ProcessCluster } = {};
 const wanted = new Side();
 const given = new Side();
 
@@ -206,11 +207,11 @@ after(async () => {
   await kept.subject?.stop();
 });
 
-function subjectOf(): Server {
+function subjectOf(): ProcessCluster {
   return kept.subject ?? assert.fail("it runs");
 }
 
-function both(): { readonly oracle: Etcd; readonly subject: Server } {
+function both(): { readonly oracle: ProcessCluster; readonly subject: ProcessCluster } {
   return { oracle: kept.oracle ?? assert.fail("it runs"), subject: subjectOf() };
 }
 

@@ -53,7 +53,7 @@ test("SIGTERM removes the keys of waiting calls, and ends the member without a q
 
   await cluster.stop(1);
   assert.equal((await last).message, stopped[0]);
-  assert.equal(second.child?.ending, "ended with 0");
+  assert.equal(second.child.ending, "ended with 0");
   assert.match(cluster.output, /may remain until their leases expire/);
 });
 

@@ -6,12 +6,13 @@ import { request as httpRequest } from "node:http";
 import { connect as connectHttp2 } from "node:http2";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
+import type { ProcessCluster } from "../../../bench/harness/processCluster.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { connect } from "../../../src/client.ts";
 import { decodeRangeResponse } from "../../../src/protocol/proto/decodeResponses.ts";
 import { Malformed } from "../../../src/protocol/proto/reader.ts";
 import { grpcMessage } from "../../protocol/http2/rawPeer.ts";
-import { type ServedMember, serveMember } from "../../support/servers/servedMember.ts";
+import { serveMember } from "../../support/servers/servedMember.ts";
 
 /**
  * Together, the values exceed the 16 MiB for unread responses and the 4.5 MiB for queued writes.
@@ -23,7 +24,7 @@ const rangeRequest = Buffer.from("\x0a\x02k/\x12\x02k0", "latin1");
 const patient = { timeoutMs: 120_000 };
 const textOf = (bytes: Uint8Array = new Uint8Array()): string => Buffer.from(bytes).toString();
 
-let member: ServedMember;
+let member: ProcessCluster;
 let address: string;
 let client: ReturnType<typeof connect>;
 

@@ -3,10 +3,12 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { after, before, suite, test } from "node:test";
+import { ProcessCluster } from "../../../bench/harness/processCluster.ts";
 import { WatchClient, type WireWatchResponse } from "../../support/clients/watchClient.ts";
 import { WireClient } from "../../support/clients/wireClient.ts";
 import { encodeMessage } from "../../support/messages.ts";
 import { Etcd, findEtcd, noEtcdReason } from "../../support/servers/etcd.ts";
+import { onEngines } from "../../support/servers/onEngines.ts";
 import { type RunningCluster, Server } from "../../support/servers/server.ts";
 import { retryTransient } from "../../support/turns.ts";
 
@@ -203,10 +205,10 @@ async function ok(kv: WireClient, method: string, request: Uint8Array): Promise<
 
 /** Both with revisions 2 to 6 of "k" and compaction at 4. */
 class Pair implements AsyncDisposable {
-  readonly oracle: Etcd;
-  readonly subject: Server;
+  readonly oracle: ProcessCluster;
+  readonly subject: ProcessCluster;
 
-  private constructor(oracle: Etcd, subject: Server) {
+  private constructor(oracle: ProcessCluster, subject: ProcessCluster) {
     this.oracle = oracle;
     this.subject = subject;
   }
@@ -290,8 +292,7 @@ test("events continue after a half-close, and server shutdown ends the stream wi
 });
 
 test("a member that loses its leader ends only the streams that require a leader", async () => {
-  const { MemberProcesses } = await import("../../support/servers/memberProcesses.ts");
-  await using processes = await MemberProcesses.start(3);
+  await using processes = await ProcessCluster.start({ member: onEngines() });
   const [survivor = "", ...others] = processes.names;
   const { endpoint } = processes.member(survivor);
   const led = new WatchClient(endpoint, { hasleader: "true" });
@@ -393,7 +394,7 @@ async function metric(endpoint: string, name: string): Promise<number> {
   return Number(new RegExp(`^${name} (\\S+)$`, "m").exec(page)?.[1]);
 }
 
-function rssMib(server: Server): number {
+function rssMib(server: ProcessCluster): number {
   const kib = execFileSync("ps", ["-o", "rss=", "-p", `${server.pids[0]}`], { encoding: "utf8" });
   return Math.round(Number(kib) / 1024);
 }

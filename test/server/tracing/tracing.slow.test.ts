@@ -121,7 +121,7 @@ test("a member serves while its collector is down, and exports again when it is 
   collector.isHanging = true;
   await client.call(putPath, put);
   await cluster.stop();
-  assert.equal(cluster.member(0).child?.ending, "ended with 0");
+  assert.equal(cluster.member(0).child.ending, "ended with 0");
 });
 
 function setUp(samplesPerMillion: number) {

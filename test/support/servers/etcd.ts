@@ -57,9 +57,8 @@ interface EtcdOptions extends ProcessClusterOptions {
   readonly snapshot?: string;
 }
 
-export type Etcd = ProcessCluster;
 export const Etcd = {
-  start({ binary, snapshot, ...options }: EtcdOptions): Promise<Etcd> {
+  start({ binary, snapshot, ...options }: EtcdOptions): Promise<ProcessCluster> {
     const prepare = async (flags: readonly string[]): Promise<void> => {
       if (snapshot === undefined) return;
       await promisify(execFile)(etcdutlOf(binary), ["snapshot", "restore", snapshot, ...flags]);

@@ -1,9 +1,7 @@
 // One member in a child process, started with etcd's flags.
 import { ProcessCluster } from "../../../bench/harness/processCluster.ts";
 
-export type ServedMember = ProcessCluster;
-
 export const serveMember = (
   flags: readonly string[],
   scheme: "http" | "https" = "http",
-): Promise<ServedMember> => ProcessCluster.start({ members: 1, flags, scheme });
+): Promise<ProcessCluster> => ProcessCluster.start({ members: 1, flags, scheme });

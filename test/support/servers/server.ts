@@ -8,9 +8,8 @@ import {
 export type RunningCluster = AsyncDisposable &
   Pick<ProcessCluster, "name" | "endpoints" | "pids" | "output" | "stop">;
 
-export type Server = ProcessCluster;
 export const Server = {
-  start: (options: ProcessClusterOptions = {}): Promise<Server> =>
+  start: (options: ProcessClusterOptions = {}): Promise<ProcessCluster> =>
     ProcessCluster.start({
       ...options,
       threads: true,

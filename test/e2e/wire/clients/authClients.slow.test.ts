@@ -6,6 +6,7 @@ import { after, before, test } from "node:test";
 import { promisify } from "node:util";
 import { credentials } from "@grpc/grpc-js";
 import { Etcd3 } from "etcd3";
+import type { ProcessCluster } from "../../../../bench/harness/processCluster.ts";
 import { tempDir } from "../../../../bench/harness/tempDir.ts";
 import { CertificateFolder, hasOpenssl, noOpensslReason } from "../../../support/certificates.ts";
 import { etcdctl, findEtcdctls, noEtcdctlReason } from "../../../support/clients/etcdctl.ts";
@@ -14,7 +15,7 @@ import { findPython, noPythonReason } from "../../../support/clients/pythonEtcd3
 import { makeUsers } from "../../../support/clients/user.ts";
 import { WireClient } from "../../../support/clients/wireClient.ts";
 import { Etcd, findEtcd, noEtcdReason } from "../../../support/servers/etcd.ts";
-import { type ServedMember, serveMember } from "../../../support/servers/servedMember.ts";
+import { serveMember } from "../../../support/servers/servedMember.ts";
 
 const binary = findEtcd();
 const noEtcd = binary ? false : noEtcdReason;
@@ -22,8 +23,8 @@ const python = findPython();
 const folder = tempDir();
 const cheap = ["--bcrypt-cost", "4"];
 const commandMsMax = 120_000;
-let own: ServedMember | undefined;
-let real: Etcd | undefined;
+let own: ProcessCluster | undefined;
+let real: ProcessCluster | undefined;
 
 before(async () => {
   if (binary === undefined) return;

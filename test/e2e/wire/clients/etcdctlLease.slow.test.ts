@@ -1,6 +1,7 @@
 // `etcdctl lease …` prints the same output with Quorlet and with etcd, in every format.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
+import type { ProcessCluster } from "../../../../bench/harness/processCluster.ts";
 import {
   type EtcdctlBinary,
   etcdctl,
@@ -147,7 +148,7 @@ function hide(text: string, lease: string): string {
 const skip = binary === undefined ? noEtcdReason : false;
 
 /** All tests share the clusters. Each leaves no keys or leases, and writes the same to both. */
-const kept: { oracle?: Etcd; subject?: Server } = {};
+const kept: { oracle?: ProcessCluster; subject?: ProcessCluster } = {};
 
 before(async () => {
   if (binary === undefined || clients.length === 0) return;

@@ -43,7 +43,7 @@ function expectPage(
 }
 
 const logged = (cluster: ProcessCluster, at: number, text: RegExp): Promise<void> =>
-  retryTransient(async () => assert.match(cluster.member(at).child?.output ?? "", text), `${text}`);
+  retryTransient(async () => assert.match(cluster.member(at).output, text), `${text}`);
 
 /**
  * Restarts the cluster.
@@ -196,7 +196,7 @@ test("members that import again after losing their disks give way to the one tha
 
   cluster.spawn(2);
   for (const at of [0, 1]) {
-    assert.equal(await cluster.member(at).child?.ended({ timeoutMs: 60_000 }), "ended with 78");
+    assert.equal(await cluster.member(at).child.ended({ timeoutMs: 60_000 }), "ended with 78");
     await logged(cluster, at, /different data directory.*snapshot save.*The majority/);
   }
   await expect(cluster, 2, "get setting --consistency=s", /current/);
@@ -212,7 +212,7 @@ test("with etcd's flags, a force beside a quorum is refused, and the member can 
   flags.push("--force-new-cluster");
   cluster.spawn(2);
   flags.pop();
-  assert.equal(await cluster.member(2).child?.ended({ timeoutMs: 60_000 }), "ended with 1");
+  assert.equal(await cluster.member(2).child.ended({ timeoutMs: 60_000 }), "ended with 1");
   await logged(cluster, 2, /quorum, and m1, m2 may have newer data/);
 
   await cluster.run(2);
@@ -232,7 +232,7 @@ test("with etcd's flags, the members that a force has left behind stop, and can 
   flags.pop();
   for (const at of [0, 1]) {
     cluster.spawn(at);
-    assert.equal(await cluster.member(at).child?.ended({ timeoutMs: 60_000 }), "ended with 78");
+    assert.equal(await cluster.member(at).child.ended({ timeoutMs: 60_000 }), "ended with 78");
   }
 
   await cluster.stop(2);

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { suite, test } from "node:test";
 import { setTimeout as wait } from "node:timers/promises";
+import { ProcessCluster } from "../../../../bench/harness/processCluster.ts";
 import {
   type EtcdctlBinary,
   etcdctl,
@@ -12,7 +13,7 @@ import {
 } from "../../../support/clients/etcdctl.ts";
 import { KvClient } from "../../../support/clients/kvClient.ts";
 import { Etcd, findEtcd, noEtcdReason } from "../../../support/servers/etcd.ts";
-import { MemberProcesses } from "../../../support/servers/memberProcesses.ts";
+import { onEngines } from "../../../support/servers/onEngines.ts";
 import { retryTransient } from "../../../support/turns.ts";
 
 const waitMsMax = 60_000;
@@ -253,7 +254,7 @@ suite("membership changes with etcdctl", { skip: !isModern && noEtcdctlReason },
   }, async () => {
     assert.ok(binary && newest);
     await using etcd = await Etcd.start({ binary, members: 3 });
-    await using ours = await MemberProcesses.start(3);
+    await using ours = await ProcessCluster.start({ member: onEngines() });
 
     const [want, got] = await Promise.all([
       play(new Subject(newest, etcd.endpoints, () => etcd.plan())),
@@ -276,7 +277,7 @@ suite("membership changes with etcdctl", { skip: !isModern && noEtcdctlReason },
 
   test("a cluster grows from three to five members and shrinks without losing acknowledged writes", async () => {
     assert.ok(newest);
-    await using cluster = await MemberProcesses.start(3);
+    await using cluster = await ProcessCluster.start({ member: onEngines() });
     const subject = new Subject(newest, [cluster.member("m1").endpoint]);
     const load = new Load(cluster.member("m1").endpoint);
     const idOf = async (name: string): Promise<string> =>
@@ -312,7 +313,7 @@ suite("membership changes with etcdctl", { skip: !isModern && noEtcdctlReason },
   });
 
   test("a voter that lost its directory does not come back under its old id", async () => {
-    await using cluster = await MemberProcesses.start(3);
+    await using cluster = await ProcessCluster.start({ member: onEngines() });
     // From when it has made its log known, another one is noticed.
     assert.ok(newest);
     const subject = new Subject(newest, [cluster.member("m1").endpoint]);

@@ -4,13 +4,14 @@ import assert from "node:assert/strict";
 import { readdirSync, rmSync } from "node:fs";
 import { test } from "node:test";
 import type { Child } from "../../../../bench/harness/child.ts";
+import { ProcessCluster } from "../../../../bench/harness/processCluster.ts";
 import { logIdsFileName } from "../../../../src/storage/directory/logIdsFile.ts";
-import { MemberProcesses } from "../../../support/servers/memberProcesses.ts";
+import { onEngines } from "../../../support/servers/onEngines.ts";
 import { retryTransient } from "../../../support/turns.ts";
 
 test("a voter with a replaced log is detected from the stored log ID", async () => {
   // Two members of five cannot commit, so no log contains a log ID.
-  await using cluster = await MemberProcesses.unstarted(5);
+  await using cluster = await ProcessCluster.unstarted({ members: 5, member: onEngines() });
   const start = (name: string): Child => cluster.member(name).launch();
   const first = [start("m1"), start("m2")];
   await retryTransient(async () => {

@@ -21,11 +21,11 @@ test("a read replica serves clients as a learner, and leads by priority once pro
     return stdout + stderr;
   };
 
-  const { name, peerUrl, run } = await cluster.plan();
+  const replica = await cluster.plan();
   const id = /Member +(\w+) added/.exec(
-    await ctl(0, `member add ${name} --learner --peer-urls=${peerUrl}`),
+    await ctl(0, `member add ${replica.name} --learner --peer-urls=${replica.peerUrl}`),
   )?.[1];
-  await run();
+  await replica.run();
 
   assert.equal(await ctl(1, "put a 1"), "OK\n");
   assert.equal(await ctl(0, "put a 2"), "OK\n");

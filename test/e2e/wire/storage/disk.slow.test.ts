@@ -16,11 +16,12 @@ import {
 import { dirname, join } from "node:path";
 import { after, before, type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { ProcessCluster } from "../../../../bench/harness/processCluster.ts";
 import { stateDirectory } from "../../../../src/storage/directory/dataDir.ts";
 import { engines, onEachEngine } from "../../../storage/lmdb/storeFixture.ts";
 import { AckedLoad } from "../../../support/ackedLoad.ts";
 import { KvClient } from "../../../support/clients/kvClient.ts";
-import { MemberProcesses, onEngines } from "../../../support/servers/memberProcesses.ts";
+import { onEngines } from "../../../support/servers/onEngines.ts";
 
 const sectorBytes = 512;
 const segmentHeadBytes = 4096;
@@ -36,20 +37,20 @@ const others = ["m1", "m2"];
  * One cluster and one load, over all tests but the last: each leaves the members whole, and all
  * serving.
  */
-const kept: { cluster?: MemberProcesses } = {};
+const kept: { cluster?: ProcessCluster } = {};
 const keptLoad = new AckedLoad();
 before(async () => {
-  kept.cluster = await MemberProcesses.start(3, onEngines(engines.toReversed()));
+  kept.cluster = await ProcessCluster.start({ member: onEngines(engines.toReversed()) });
 });
 after(() => kept.cluster?.[Symbol.asyncDispose]());
 
-function running(): { readonly cluster: MemberProcesses; readonly load: AckedLoad } {
+function running(): { readonly cluster: ProcessCluster; readonly load: AckedLoad } {
   assert.ok(kept.cluster);
   return { cluster: kept.cluster, load: keptLoad };
 }
 
 /** The segments of the victim's log, the newest last. */
-function logFilesOf(cluster: MemberProcesses): readonly string[] {
+function logFilesOf(cluster: ProcessCluster): readonly string[] {
   const dataDir = cluster.member(victim).dataDir;
   const root = stateDirectory(dataDir);
   const member = readdirSync(root).find((name) => name.startsWith("member-")) ?? "";
@@ -58,17 +59,17 @@ function logFilesOf(cluster: MemberProcesses): readonly string[] {
   return segments.sort().map((name) => join(folder, name));
 }
 
-const logFileOf = (cluster: MemberProcesses): string =>
+const logFileOf = (cluster: ProcessCluster): string =>
   logFilesOf(cluster).at(-1) ?? assert.fail("there is a log");
 
-function endpointsOf(cluster: MemberProcesses, names: readonly string[]): readonly string[] {
+function endpointsOf(cluster: ProcessCluster, names: readonly string[]): readonly string[] {
   return names.map((name) => cluster.member(name).endpoint);
 }
 
 /** Writes through `names` until `count` are acknowledged. */
 async function writeThrough(
   load: AckedLoad,
-  { cluster, names, count }: { cluster: MemberProcesses; names: readonly string[]; count: number },
+  { cluster, names, count }: { cluster: ProcessCluster; names: readonly string[]; count: number },
 ): Promise<void> {
   const before = load.ackedCount;
   await load.write(endpointsOf(cluster, names), (acked) => acked < count);
@@ -190,11 +191,11 @@ test("a last log record that the disk lost is restored from peers", async () => 
 onEachEngine(
   "members on a full disk serve reads, and reject writes until space is freed",
   async (engine, t) => {
-    await using cluster = await MemberProcesses.unstarted(3, onEngines([engine]));
+    await using cluster = await ProcessCluster.unstarted({ member: onEngines([engine]) });
     if (!mountSmallDisk(cluster.folder, t)) return;
     try {
       const load = new AckedLoad();
-      await cluster.runAll();
+      await cluster.restart();
       await writeThrough(load, { cluster, names: cluster.names, count: 200 });
 
       const filler = join(cluster.folder, "filler");

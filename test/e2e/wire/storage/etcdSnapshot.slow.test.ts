@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import { initialClusterFlag } from "../../../../bench/harness/memberProcess.ts";
+import { ProcessCluster } from "../../../../bench/harness/processCluster.ts";
 import { tempDir } from "../../../../bench/harness/tempDir.ts";
 import { Cluster } from "../../../../src/quorlet.ts";
 import { UserSession } from "../../../restore/movedCluster.ts";
@@ -18,7 +19,7 @@ import { WireClient } from "../../../support/clients/wireClient.ts";
 import { serverEntry } from "../../../support/paths.ts";
 import { base64, dumpState, fill, Gateway } from "../../../support/sampleState.ts";
 import { Etcd, etcdutlOf, findCurrentEtcds } from "../../../support/servers/etcd.ts";
-import { MemberProcesses } from "../../../support/servers/memberProcesses.ts";
+import { onEngines } from "../../../support/servers/onEngines.ts";
 import { retryTransient } from "../../../support/turns.ts";
 
 const releases = findCurrentEtcds();
@@ -157,7 +158,7 @@ for (const { name, binary: etcd, skip } of releases) {
     await writer.put("a");
     await saved(source.member(0).endpoint, before);
 
-    await using processes = await MemberProcesses.unstarted(1);
+    await using processes = await ProcessCluster.unstarted({ members: 1, member: onEngines() });
     const flags = processes.members.flatMap(({ identityFlags }) => identityFlags);
     const bump = [
       "--bump-revision=1000",
@@ -173,7 +174,7 @@ for (const { name, binary: etcd, skip } of releases) {
       ...flags,
       ...bump,
     ]);
-    await processes.runAll();
+    await processes.restart();
     const [endpoint = ""] = processes.endpoints;
     await saved(endpoint, after);
 

@@ -23,7 +23,7 @@ const [tooOld = "", translator = ""] = await withoutHangDetection(
 const skip = (tooOld === "" || translator === "") && "the checkout lacks release 0.15.0 or 0.16.0";
 
 async function waitForLog(cluster: ProcessCluster, at: number, pattern: RegExp): Promise<void> {
-  await cluster.member(at).child?.line({ pattern, timeoutMs });
+  await cluster.member(at).child.line({ pattern, timeoutMs });
 }
 
 test("a member of 0.15.0 is refused, and both sides log the remedy", { skip }, async () => {
@@ -46,7 +46,7 @@ test("a member of 0.15.0 is refused, and both sides log the remedy", { skip }, a
   network.partition(0, [2]);
   cluster.spawn(0);
   await waitForLog(cluster, 0, new RegExp(`peer is too old: ${remedy.source}`));
-  assert.doesNotMatch(`${cluster.member(0).child?.output}`, /relaying through another member/);
+  assert.doesNotMatch(`${cluster.member(0).child.output}`, /relaying through another member/);
 });
 
 test("killing all members of 0.15.0 and upgrading them keeps every write", { skip }, async () => {
