@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { credentialNames } from "../../src/client/credentialDirectory.ts";
 import { tunnelPrefix } from "../../src/net/tunnelUrl.ts";
 import { Child } from "../harness/child.ts";
+import { formCluster } from "../harness/formCluster.ts";
 import { freePorts } from "../harness/ports.ts";
 import { quorlet } from "../harness/programs.ts";
 import { tempDir } from "../harness/tempDir.ts";
@@ -39,26 +40,23 @@ export class SecuredCluster implements AsyncDisposable {
     }
 
     const folder = tempDir();
-    let token: string | undefined;
-    for (const [i, peerPort] of peerPorts.entries()) {
-      const [clientPort] = await freePorts(1);
+    const clientPorts = await freePorts(size);
+    await formCluster(peerPorts, (peerPort, command, i) => {
       const tunnel = tunnelUrl(proxyPort, peerPort);
       const name = `m${i}`;
-      const command = token === undefined ? ["init", "--token-ttl=1h"] : ["join", token];
       const child = this.#spawn([
         ...command,
         hasTunnels ? `--tunnel=${tunnel}` : "--advertise=127.0.0.1",
         `--name=${name}`,
         `--data-dir=${join(folder, name)}`,
-        `--client-port=${clientPort}`,
+        `--client-port=${clientPorts[i]}`,
         `--peer-port=${peerPort}`,
       ]);
-      await child.line({ pattern: /^ready /, timeoutMs });
-      token ??= (await child.line({ pattern: /quorlet join (\S+)/, timeoutMs }))[1];
 
-      const endpoint = hasTunnels ? tunnelPrefix + tunnel : `https://127.0.0.1:${clientPort}`;
+      const endpoint = hasTunnels ? tunnelPrefix + tunnel : `https://127.0.0.1:${clientPorts[i]}`;
       this.members.push({ child, endpoint });
-    }
+      return child;
+    });
 
     const flags = [`--out=${this.credentials}`, `--data-dir=${join(folder, "m0")}`];
     const issuer = this.#spawn(["credentials", "root", ...flags]);

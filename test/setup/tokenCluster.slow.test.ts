@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
+import { formCluster } from "../../bench/harness/formCluster.ts";
 import { freePorts } from "../../bench/harness/ports.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { runSetup } from "../../src/cli/setup/run.ts";
@@ -11,13 +12,7 @@ import { formatToken, newSecret, parseToken } from "../../src/setup/joinToken.ts
 import { LocalMember } from "../../src/setup/localMember.ts";
 import { checkJoin } from "../../src/setup/prepare.ts";
 import { ownCtl } from "../cli/testEnvironment.ts";
-import {
-  printedToken,
-  ready,
-  SetupHost,
-  succeeds,
-  timeoutMs,
-} from "../support/servers/setupHost.ts";
+import { ready, SetupHost, succeeds, timeoutMs } from "../support/servers/setupHost.ts";
 import { contentsOf, stoppedReport } from "./support.ts";
 
 const a = new SetupHost();
@@ -56,13 +51,15 @@ async function rejects({ dataDir }: LocalMember, token: string): Promise<void> {
 
 const snapshot = join(tempDir(), "state.db");
 const metrics = `--listen-metrics-urls=http://127.0.0.1:${ports[4]}`;
-const started = await ready(a.quorlet(["init", ...at(0), metrics]));
-const original = printedToken(started);
-await ready(b.quorlet(["join", original, ...at(1)]));
+const { token: original } = await formCluster(
+  [a, b],
+  (host, command, n) => host.launch([...command, ...at(n), `--data-dir=${host.dataDir}`]),
+  [metrics],
+);
 await quorlet("snapshot", "save", snapshot);
 
 test("a metrics URL without TLS causes no warning", () => {
-  assert.doesNotMatch(started.output, /scheme of client URL/);
+  assert.doesNotMatch(a.output, /scheme of client URL/);
 });
 
 test("earlier releases can read a token, and reach the member at its URL", async () => {

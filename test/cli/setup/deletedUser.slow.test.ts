@@ -5,18 +5,13 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { after, test } from "node:test";
 import { connect } from "node:tls";
+import { formCluster } from "../../../bench/harness/formCluster.ts";
 import { freePorts } from "../../../bench/harness/ports.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { CredentialFiles } from "../../../src/setup/credentialFiles.ts";
 import { LocalMember } from "../../../src/setup/localMember.ts";
 import { serverEntry } from "../../support/paths.ts";
-import {
-  fails,
-  printedToken,
-  ready,
-  SetupHost,
-  succeeds,
-} from "../../support/servers/setupHost.ts";
+import { fails, ready, SetupHost, succeeds } from "../../support/servers/setupHost.ts";
 import { retryTransient } from "../../support/turns.ts";
 import { ownCtl, runPrinted } from "../testEnvironment.ts";
 
@@ -29,8 +24,9 @@ const [a, b, c] = [0, 1, 2].map((at) => {
 assert.ok(a && b && c);
 after(() => Promise.all([a, b, c].map(({ host }) => host.kill())));
 
-const token = printedToken(await ready(a.host.quorlet(["init", "--production", ...a.flags])));
-for (const { host, flags } of [b, c]) await ready(host.quorlet(["join", token, ...flags]));
+await formCluster([a, b, c], ({ host, flags }, command) => host.quorlet([...command, ...flags]), [
+  "--production",
+]);
 
 const asRoot = (line: string, { host } = a): Promise<string> =>
   runPrinted(`quorlet ${line} --data-dir ${host.dataDir} --command-timeout 60s`);

@@ -3,10 +3,11 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import type { Child } from "../../../bench/harness/child.ts";
+import { formCluster } from "../../../bench/harness/formCluster.ts";
 import { freePorts } from "../../../bench/harness/ports.ts";
 import { fieldsOf, listOf } from "../../../src/server/enrollment/protocol.ts";
 import { LocalMember } from "../../../src/setup/localMember.ts";
-import { printedToken, ready, SetupHost, timeoutMs } from "../../support/servers/setupHost.ts";
+import { ready, SetupHost, timeoutMs } from "../../support/servers/setupHost.ts";
 import { retryTransient } from "../../support/turns.ts";
 
 const hosts = { a: new SetupHost(), b: new SetupHost(), c: new SetupHost() };
@@ -33,8 +34,7 @@ async function listedUrls(): Promise<object> {
   return Object.fromEntries(entries.map(({ name, peerUrls }) => [name, listOf(peerUrls).join()]));
 }
 
-const token = printedToken(await ready(run("a", "init", 0)));
-await Promise.all([run("b", `join ${token}`, 1), run("c", `join ${token}`, 2)].map(ready));
+await formCluster(["a", "b", "c"] as const, (name, command, n) => run(name, command.join(" "), n));
 
 test("a member keeps its URL if another member is running at the new one", async () => {
   await hosts.b.kill();

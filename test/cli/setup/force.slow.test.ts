@@ -5,9 +5,10 @@ import { cpSync, existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import type { Child } from "../../../bench/harness/child.ts";
+import { formCluster } from "../../../bench/harness/formCluster.ts";
 import { freePorts } from "../../../bench/harness/ports.ts";
 import { noLoopbackReason, skipFileFor } from "../../support/needs.ts";
-import { fails, printedToken, ready, SetupHost } from "../../support/servers/setupHost.ts";
+import { fails, ready, SetupHost } from "../../support/servers/setupHost.ts";
 import { retryTransient } from "../../support/turns.ts";
 import { ownCtl } from "../testEnvironment.ts";
 
@@ -39,9 +40,7 @@ const expect = ({ dataDir }: SetupHost, line: string, output: RegExp): Promise<v
   }, line);
 
 test("a member refuses beside a quorum, names its members, and changes nothing", async () => {
-  const token = printedToken(await ready(a.quorlet(["init", ...at(1)])));
-  await ready(b.quorlet(["join", token, ...at(2)]));
-  await ready(stale.quorlet(["join", token, ...at(3)]));
+  await formCluster([a, b, stale], (host, command, n) => host.quorlet([...command, ...at(n + 1)]));
   await stale.kill();
   cpSync(stale.dataDir, clone.dataDir, {
     recursive: true,

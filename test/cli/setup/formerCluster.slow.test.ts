@@ -3,10 +3,11 @@ import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { formCluster } from "../../../bench/harness/formCluster.ts";
 import { freePorts } from "../../../bench/harness/ports.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { noLoopbackReason, skipFileFor } from "../../support/needs.ts";
-import { printedToken, ready, SetupHost } from "../../support/servers/setupHost.ts";
+import { ready, SetupHost } from "../../support/servers/setupHost.ts";
 import { retryTransient } from "../../support/turns.ts";
 import { ownCtl } from "../testEnvironment.ts";
 
@@ -33,9 +34,7 @@ test("both clusters keep serving, and report the conflict while both have a lead
   const c = new SetupHost();
   t.after(() => Promise.all([a, b, c].map((host) => host.kill())));
   const file = join(tempDir(), "state.db");
-  const token = printedToken(await ready(a.quorlet(["init", ...at(1)])));
-  await ready(b.quorlet(["join", token, ...at(2)]));
-  await ready(c.quorlet(["join", token, ...at(3)]));
+  await formCluster([a, b, c], (host, command, n) => host.quorlet([...command, ...at(n + 1)]));
   await expect(a, `snapshot save ${file}`, /saved/i);
   await Promise.all([a, b, c].map((host) => host.kill()));
 

@@ -3,17 +3,12 @@ import assert from "node:assert/strict";
 import { execFile, spawnSync } from "node:child_process";
 import { after, test } from "node:test";
 import { promisify } from "node:util";
+import { formCluster } from "../../../bench/harness/formCluster.ts";
 import { freePorts } from "../../../bench/harness/ports.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { connectFromEnv } from "../../../src/client.ts";
 import { serverEntry } from "../../support/paths.ts";
-import {
-  exportedVariables,
-  printedToken,
-  ready,
-  SetupHost,
-  succeeds,
-} from "../../support/servers/setupHost.ts";
+import { exportedVariables, SetupHost, succeeds } from "../../support/servers/setupHost.ts";
 import { retryTransient } from "../../support/turns.ts";
 
 /** A renewal has a third of this time, which must suffice on a busy machine. */
@@ -32,11 +27,7 @@ const at = (n: number): readonly string[] => [
 ];
 const run = (line: string): Promise<string> => succeeds(host.quorlet(line.split(" ")));
 
-const token = printedToken(await ready(host.quorlet(["init", ...at(0)])));
-await Promise.all([
-  ready(hosts[1].quorlet(["join", token, ...at(1)])),
-  ready(hosts[2].quorlet(["join", token, ...at(2)])),
-]);
+await formCluster(hosts, (one, command, n) => one.quorlet([...command, ...at(n)]));
 
 const skip = spawnSync("etcdctl", ["version"]).status !== 0 && "needs etcdctl";
 

@@ -6,6 +6,7 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import type { Child } from "../../../bench/harness/child.ts";
+import { formCluster } from "../../../bench/harness/formCluster.ts";
 import { freePorts } from "../../../bench/harness/ports.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import {
@@ -104,9 +105,8 @@ test("one address in --server suffices when all tunnels get new URLs", async (t)
   };
 
   await openTunnels();
-  const first = await start(a, "init");
-  const joined = await Promise.all(others.map((one) => start(one, "join", printedToken(first))));
-  await Promise.all([first, ...joined].map((child) => child.kill9()));
+  const { members } = await formCluster([a, ...others], (one, command) => start(one, ...command));
+  await Promise.all(members.map((child) => child.kill9()));
 
   await openTunnels();
   const server = `--server=${urls.get(a)}`;

@@ -1,10 +1,11 @@
 // The three hosts of a trial, with a cluster of `init` and `join`. The clients run beside the driver.
 import assert from "node:assert/strict";
 import { join } from "node:path";
+import { formCluster } from "../../../bench/harness/formCluster.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { connect } from "../../../src/client/connect.ts";
-import { printedToken, ready, SetupHost, succeeds } from "../../support/servers/setupHost.ts";
+import { ready, SetupHost, succeeds } from "../../support/servers/setupHost.ts";
 import { retryTransient } from "../../support/turns.ts";
 import type { Lab } from "../hosts/lab.ts";
 import { NameServer } from "./nameServer.ts";
@@ -82,12 +83,10 @@ export class TrialSite {
       if (hasTunnels) flags.push(`--tunnel=${host.tunnelUrl}`);
       return flags;
     };
-    const init = ["init", "--token-ttl=24h", ...flagsFor(this.victim)];
-    const token = printedToken(await this.victim.startMember(init));
-    await Promise.all([
-      ...this.healthyHosts.map((host) => host.startMember(["join", token, ...flagsFor(host)])),
-      succeeds(this.victim.quorlet(["credentials", "root", `--out=${this.credentials}`])),
-    ]);
+    await formCluster([this.victim, ...this.healthyHosts], (host, command) =>
+      host.startMember([...command, ...flagsFor(host)]),
+    );
+    await succeeds(this.victim.quorlet(["credentials", "root", `--out=${this.credentials}`]));
   }
 
   /** Connects directly to the members that the fault does not hit. */

@@ -6,6 +6,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { generateIdentity } from "age-encryption";
 import type { Child } from "../../../bench/harness/child.ts";
+import { formCluster } from "../../../bench/harness/formCluster.ts";
 import { MemberProcess } from "../../../bench/harness/memberProcess.ts";
 import { freePorts } from "../../../bench/harness/ports.ts";
 import { removeDir, tempDir } from "../../../bench/harness/tempDir.ts";
@@ -13,7 +14,7 @@ import { GrpcConnection } from "../../../bench/load/grpcConnection.ts";
 import { callMethod, keysUnder } from "../../../bench/load/requests.ts";
 import type { Fields } from "../../../src/protocol/proto/message.ts";
 import { type Client, type ConnectOptions, connect } from "../../../src/quorlet.ts";
-import { printedToken, succeeds, timeoutMs } from "../../support/servers/setupHost.ts";
+import { succeeds, timeoutMs } from "../../support/servers/setupHost.ts";
 import { Cleanup } from "./cleanup.ts";
 import { MemberHost, readMetrics } from "./memberHost.ts";
 import type { MemoryLimit } from "./memoryLimit.ts";
@@ -171,11 +172,11 @@ export class ProductionCluster implements AsyncDisposable {
       await create("host2"),
       await create("arbiter", layout.arbiterBytes),
     ];
-    const [first, second, arbiter] = this.members;
+    const [first, , arbiter] = this.members;
     for (const { flags } of this.members) flags.push(...(layout.flags ?? []));
     arbiter.flags.push("--arbiter");
     await layout.prepare?.(this);
-    const token = printedToken(await first.start(["init", "--token-ttl=24h"]));
+    await formCluster(this.members, (host, command) => host.start(command));
     const issue = (
       user: User,
       name: User | "daemon" = user,
@@ -190,7 +191,6 @@ export class ProductionCluster implements AsyncDisposable {
           ...flags,
         ]),
       );
-    await Promise.all([second.start(["join", token]), arbiter.start(["join", token])]);
     // The directories list the members, so they are written after those have joined.
     await Promise.all([
       issue("root"),
