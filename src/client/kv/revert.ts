@@ -45,20 +45,20 @@ export interface RevertOptions extends WaitOptions {
    */
   readonly revision: number;
   /** Whether to write nothing, and only report what would change. Default: false. */
-  readonly dryRun?: boolean;
+  readonly dryRun?: boolean | undefined;
   /**
    * Whether to also revert the keys that have a lease now or had one at the revision. This can
    * delete the key of a lock that is held, and restore the key of a former holder without its
    * lease. Default: false.
    */
-  readonly includeLeased?: boolean;
+  readonly includeLeased?: boolean | undefined;
   /**
    * Receives the outcome for each key that differs: after its transaction, or before the first write
    * if it needs none. A dry run also calls it. Default: none.
    */
-  readonly onChange?: (change: RevertChange) => void;
+  readonly onChange?: ((change: RevertChange) => void) | undefined;
   /** Aborts the revert. Committed transactions are not rolled back. Default: none. */
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
 }
 
 export const revertOptions: OptionsOf<
