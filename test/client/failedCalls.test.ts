@@ -50,7 +50,7 @@ async function createObjects(client: Client) {
 
 /** These methods send no request. */
 const localMethods = [
-  ...["namespace", "on", "close", "election", "fullKey", "watchHeldKey"].map(
+  ...["namespace", "on", "close", "election", "fullKey", "getHeldKey", "watchHeldKey"].map(
     (name) => `client.${name}`,
   ),
   ...["stopKeepAlive", "toJSON", "onRenewed", "onLost"].map((name) => `lease.${name}`),

@@ -58,7 +58,7 @@ async function subjectsOf(client: Client, tx: Transaction): Promise<readonly Sub
         status: [],
         on: ["connection", run],
       },
-      withoutOptions: "close fullKey watchHeldKey",
+      withoutOptions: "close fullKey getHeldKey watchHeldKey",
     },
     {
       target: tx,

@@ -16,5 +16,7 @@ export interface KeyStore {
   /** @internal */
   watchHeldKey(key: Uint8Array, options: WatchOptions): Watch;
   /** @internal */
+  getHeldKey(key: Uint8Array, options: CallOptions): Promise<KeyValue | undefined>;
+  /** @internal */
   fullKey(key: Uint8Array): Uint8Array;
 }

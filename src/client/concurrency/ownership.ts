@@ -190,11 +190,11 @@ export class Ownership implements LeaseDependent {
     return this.#follow(this.#client.watchHeldKey(this.key, { from: revision + 1, signal }));
   }
 
-  /** The watch starts first, since the read may wait behind the program's own traffic. */
+  /** The read follows the start of the watch, so that no change falls between them. */
   async #watchAndRead(signal: AbortSignal): Promise<void> {
     const watch = this.#client.watchHeldKey(this.key, { signal });
     const read = async (): Promise<void> =>
-      this.verify(await this.#client.get(this.key, { signal }));
+      this.verify(await this.#client.getHeldKey(this.key, { signal }));
     try {
       // While the watch is rejected, only the read can show a loss.
       await Promise.all([this.#follow(watch), watch.ready().finally(read)]);
