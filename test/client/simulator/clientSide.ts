@@ -7,7 +7,7 @@ import {
   type TransportListener,
   whenClosed,
 } from "../../../src/client/connection/transport.ts";
-import type { OpenHead } from "../../../src/protocol/batch/callBatch.ts";
+import { BatchWriter, type OpenHead } from "../../../src/protocol/batch/callBatch.ts";
 import type { Packet, Receiver, SimSocket } from "./network.ts";
 import type { VirtualTime, VirtualTimer } from "./virtualTime.ts";
 
@@ -23,6 +23,12 @@ interface Attempt {
 
 export const draining = { code: StatusCode.unavailable, message: "the connection is draining" };
 
+/** No stream has this ID, so the client ignores its messages. */
+const unusedId = 2 ** 32 - 1;
+/** Shorter messages take no time on a link. */
+const countedBytesMin = 1_000;
+const batchWriter = new BatchWriter();
+
 export class ClientSide implements Transport {
   readonly isGrpc: boolean;
   readonly hidesProgress: boolean;
@@ -37,6 +43,8 @@ export class ClientSide implements Transport {
   readonly #handshakeTimer: VirtualTimer;
   readonly #paths: string[] = [];
   #isDraining = false;
+  /** What has arrived of the current message. */
+  #messageBytes = 0;
 
   constructor(socket: SimSocket, listener: TransportListener, attempt: Attempt) {
     const { time, owner, platform, timeoutMs } = attempt;
@@ -61,7 +69,7 @@ export class ClientSide implements Transport {
     return this.#isDraining && this.isGrpc ? 0 : 2_000;
   }
 
-  #onPacket({ atClient, marks }: Packet): void {
+  #onPacket({ atClient, marks, bytes }: Packet): void {
     const listener = this.#listener;
     if (listener.signal.aborted) return;
 
@@ -75,8 +83,20 @@ export class ClientSide implements Transport {
 
     if (atClient !== undefined || this.isGrpc) listener.onActivity();
     atClient?.(listener);
+    this.#messageBytes += bytes;
+    if (atClient !== undefined) this.#onMessageEnd();
     // The client closes a draining WebSocket after the batch that completes its calls.
     if (this.#isDraining && !this.isGrpc) listener.onBatch(emptyBytes);
+  }
+
+  /** A browser learns how much it has received only from the size of its batches. */
+  #onMessageEnd(): void {
+    const bytes = this.#messageBytes;
+    this.#messageBytes = 0;
+    if (!this.hidesProgress || bytes < countedBytesMin) return;
+
+    batchWriter.message(unusedId, new Uint8Array(bytes));
+    this.#listener.onBatch(batchWriter.finish());
   }
 
   #send(atMember: (member: Receiver) => void): void {

@@ -99,15 +99,23 @@ async function runSeeds(
   return failureCount;
 }
 
+/** A client that moves to a stray member has no outage, but that is no advantage. */
+const isReference = ({ violation }: SeedResult): boolean => violation?.property !== "Identity";
+
 async function compareSeed(seed: number, runOurs: RunSeed, runTheirs: RunSeed) {
   const runPair = async (variant: number) =>
     [await runOurs(seed, { variant }), await runTheirs(seed, { variant })] as const;
 
   const first = await runPair(0);
-  const losses = await findSeedLosses(seed, async (variant) =>
-    variant === 0 ? first : await runPair(variant),
-  );
+  const runVariant = async (variant: number) => (variant === 0 ? first : await runPair(variant));
+  const losses = isReference(first[1]) ? await findSeedLosses(seed, runVariant) : [];
   return { ours: first[0], theirs: first[1], losses };
+}
+
+/** A busy program runs only if the first part of its seed has passed. */
+function countPassedParts({ violation }: SeedResult): number {
+  if (violation === undefined) return 2;
+  return violation.property === "Busy" ? 1 : 0;
 }
 
 /** @returns the number of losses, and of seeds that only the current code fails. */
@@ -120,11 +128,11 @@ async function compare(runOurs: RunSeed, runTheirs: RunSeed, options: Options): 
 
   for (let seed = from; seed < from + count; seed++) {
     const { ours, theirs, losses } = await compareSeed(seed, runOurs, runTheirs);
-    comparison.add(seed, ours, theirs);
+    if (isReference(theirs)) comparison.add(seed, ours, theirs);
     seedLosses.push(...losses);
 
     if (ours.violation === undefined && theirs.violation !== undefined) repairedCount++;
-    if (ours.violation !== undefined && theirs.violation === undefined) {
+    if (countPassedParts(ours) < countPassedParts(theirs)) {
       brokenCount++;
       reportViolation(seed, ours);
     }

@@ -59,6 +59,8 @@ import {
   encodeWatchResponse,
 } from "../../../src/protocol/proto/watchCodec.ts";
 import { Writer } from "../../../src/protocol/proto/writer.ts";
+import type { ModelStore } from "./busy/store.ts";
+import { callStore, isStoreCall, openStoreStream, type StoreStream } from "./busy/storeService.ts";
 import { draining } from "./clientSide.ts";
 import { type ModelMember, slowMs } from "./cluster.ts";
 import type { Greeting, Receiver, SimSocket } from "./network.ts";
@@ -111,6 +113,7 @@ interface LeaseReply {
 interface OpenStream {
   readonly path: string;
   readonly requiresLeader: boolean;
+  readonly ofStore: StoreStream | undefined;
   watch?: { readonly id: number; nextRevision: number };
 }
 
@@ -289,6 +292,7 @@ export class MemberSide implements Receiver {
 
   onCall({ id, requiresLeader }: CallHead, path: string, message: Uint8Array): void {
     const { member } = this;
+    const { store } = member.cluster;
     const needsLeader = requiresLeader || this.#headers.get("hasleader") === "true";
     const filtered = this.#applyFilter(path);
     if (!isEtcdPath(path)) member.cluster.listener.onOtherPath?.(this, path);
@@ -298,6 +302,7 @@ export class MemberSide implements Receiver {
     else if (this.#isAnsweredByProxy) this.#failAsProxy(id, path);
     else if (this.#lacks(path)) this.#fail(id, errServiceNotServed(path));
     else if (needsLeader && member.leader === 0n) this.#fail(id, errNoLeader);
+    else if (store && isStoreCall(path)) this.#callStore(id, store, path, message);
     else this.#serve(id, path, message);
   }
 
@@ -339,13 +344,47 @@ export class MemberSide implements Receiver {
     else if (asksForIds && cluster.isAnonymous) this.#fail(id, errServiceNotServed(path));
     else if (requiresLeader && leader === 0n) this.#fail(id, errNoLeader);
     else if (condition === "repairing") this.#fail(id, errCannotServe);
-    else this.#streams.set(id, { path, requiresLeader });
+    else this.#streams.set(id, { path, requiresLeader, ofStore: this.#openStoreStream(id, path) });
+  }
+
+  #openStoreStream(id: number, path: string): StoreStream | undefined {
+    const { member } = this;
+    const { store, options } = member.cluster;
+    if (store === undefined) return undefined;
+
+    const token = this.#headers.get("token");
+    return openStoreStream(store, path, {
+      member,
+      isLoggedOut: () => options.needsLogin && token !== member.cluster.token,
+      send: (message) => {
+        const kept = Buffer.from(message);
+        this.#send((listener) => listener.onMessage(id, kept), kept.length);
+      },
+      end: (error) => {
+        this.#forget(id);
+        this.#send((listener) => (error ? listener.onFailure(id, error) : listener.onEnd(id)));
+      },
+    });
+  }
+
+  #callStore(id: number, store: ModelStore, path: string, message: Uint8Array): void {
+    const serve = (): void => {
+      const response = this.#isFenced ? errTimeout : callStore(store, path, message, this.member);
+      if (response instanceof Uint8Array) this.#respond(id, response, response.length);
+      else this.#fail(id, response);
+    };
+    this.#afterQuorum(id, false, () => this.#asUser(id, serve));
   }
 
   onMessage(id: number, message: Uint8Array): void {
     const stream = this.#streams.get(id);
     if (stream === undefined) return;
     const { member } = this;
+
+    if (stream.ofStore !== undefined) {
+      this.#afterQuorum(id, false, () => stream.ofStore?.onMessage(message));
+      return;
+    }
 
     if (stream.path !== watchPath) {
       const lease = parsed(decodeLeaseIdRequest(message));
@@ -505,14 +544,17 @@ export class MemberSide implements Receiver {
     }
   }
 
+  get #isFenced(): boolean {
+    const session = this.#headers.get(sessionHeader) ?? "";
+    return this.#cancelCount < (this.member.cluster.fences.get(session) ?? 0);
+  }
+
   /** The value of a put begins with its number. */
   #put(id: number, message: Uint8Array): void {
     const { cluster } = this.member;
     const { value } = parsed(decodePutRequest(message));
-    const isFenced =
-      this.#cancelCount < (cluster.fences.get(this.#headers.get(sessionHeader) ?? "") ?? 0);
 
-    if (isFenced) {
+    if (this.#isFenced) {
       this.#fail(id, errTimeout);
     } else if (cluster.hasAlarm) {
       this.#fail(id, errNoSpace);
@@ -534,7 +576,8 @@ export class MemberSide implements Receiver {
     this.#send((listener) => listener[event](id, response));
   }
 
-  #sendEvents(id: number, { watch }: OpenStream): void {
+  #sendEvents(id: number, { watch, ofStore }: OpenStream): void {
+    ofStore?.continue?.();
     if (watch === undefined) return;
     for (; watch.nextRevision <= this.member.cluster.revision; watch.nextRevision++) {
       this.#sendWatchResponse(id, watch.id, watch.nextRevision);
@@ -599,7 +642,7 @@ export class MemberSide implements Receiver {
 
   #respond(id: number, message?: Uint8Array, bytes = shortBytes): void {
     if (message === undefined) writeHeader(writer, this.member.header);
-    const response = Uint8Array.from(message ?? writer.finish());
+    const response = new Uint8Array(message ?? writer.finish());
     this.#send((listener) => listener.onResponse(id, response), bytes);
   }
 

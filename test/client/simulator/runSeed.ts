@@ -1,5 +1,6 @@
 // One run of the simulator: it plays the episodes of a seed, and tells the checkers what happens.
 import { Prng } from "../../../src/base/prng.ts";
+import { BusyRun, drawBusyScenario, findLoadOfSeed } from "./busy/busyRun.ts";
 import { Checkers, progressMsMax, silentLossMs } from "./checkers.ts";
 import { injectFault } from "./faults.ts";
 import { longBytes } from "./memberSide.ts";
@@ -38,9 +39,28 @@ interface SeedOptions {
 export type RunSeed = typeof runSeed;
 
 export async function runSeed(seed: number, options: SeedOptions = {}): Promise<SeedResult> {
-  const { trace, variant = 0 } = options;
   const random = new Prng(seed);
   const scenario = drawScenarioOfSeed(seed, random);
+  const { violation, meters } = await simulate(scenario, random, options, (world) =>
+    new Run(world, options.variant ?? 0).play(),
+  );
+  const samples = meters.flatMap((meter) => meter.samples);
+
+  const load = findLoadOfSeed(seed);
+  if (load === undefined || violation !== undefined) return { scenario, violation, samples };
+
+  const busy = await simulate(drawBusyScenario(random), random, options, (world) =>
+    new BusyRun(world, load).play(),
+  );
+  return { scenario, violation: busy.violation, samples };
+}
+
+async function simulate(
+  scenario: Scenario,
+  random: Prng,
+  { trace, variant = 0 }: SeedOptions,
+  play: (world: World) => Promise<void>,
+): Promise<World> {
   const time = new VirtualTime();
   const restoreTime = time.install(new Prng(random.bits32() + variant));
 
@@ -49,9 +69,8 @@ export async function runSeed(seed: number, options: SeedOptions = {}): Promise<
   if (trace === undefined) Error.stackTraceLimit = 0;
   try {
     const world = new World(time, splitRandom(random), scenario, trace);
-    await new Run(world, variant).play();
-    const samples = world.meters.flatMap((meter) => meter.samples);
-    return { scenario, violation: world.violation, samples };
+    await play(world);
+    return world;
   } finally {
     Error.stackTraceLimit = stackTraceLimit;
     restoreTime();

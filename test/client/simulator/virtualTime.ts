@@ -127,12 +127,13 @@ export class VirtualTime {
       const { dueMs, run } = this.#takeFirst();
       if (run === undefined) continue;
 
-      this.nowMs = dueMs;
+      // A program that blocks the event loop has advanced the clock.
+      this.nowMs = Math.max(this.nowMs, dueMs);
       run();
       return true;
     }
 
-    this.nowMs = endMs;
+    this.nowMs = Math.max(this.nowMs, endMs);
     return false;
   }
 
