@@ -42,6 +42,7 @@ const state: readonly Mutant[] = [
       this.#flushSec?.observe(tookMs / 1000);
       this.#pausedUntilMs = nowMs + tookMs + Math.min(tookMs, pauseMsMax);
 
+      this.#lead.onBatchEnd(nowMs + tookMs);
       if (error !== undefined && isOutOfSpace(error)) {
         this.#batchAwaitingSpace = batch;
         return;
