@@ -49,6 +49,7 @@ const faults: readonly Fault[] = [
 const noListener: ProgramListener = {
   onDial: () => {},
   onServed: () => {},
+  onWatchAccepted: () => {},
   onClosed: () => {},
   onError: () => {},
   onWritten: () => {},
