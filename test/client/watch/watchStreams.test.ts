@@ -108,7 +108,7 @@ test("the number of streams with expired tokens is limited, and no watch is lost
     member.validToken++;
   }
 
-  assert.equal(member.streams.size, 129);
+  assert.equal(member.streams.size, 33);
   assert.equal(new Set(listKeys().join().split(",")).size, 300);
 });
 
