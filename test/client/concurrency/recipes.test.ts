@@ -106,6 +106,37 @@ test("a slow observer receives every leader", async () => {
   assert.deepEqual(values, ["1", "2", "3", "4"]);
 });
 
+test("an observer catches up without a watch for each past leader", async (t) => {
+  const election = client.election("behind");
+  const first = await election.campaign("first", { ttl });
+  const observed = election.observe();
+  await observed.next();
+  await first.resign();
+
+  const expected: string[] = [];
+  for (let i = 0; i < 20; i++) {
+    await using leadership = await election.campaign(`${i}`, { ttl });
+    await leadership.proclaim(`${i} again`);
+    expected.push(`${i}`, `${i} again`);
+  }
+  // A candidate that is deleted together with the leader has never led.
+  await client.put("behind/b", "leader");
+  await client.put("behind/a", "candidate");
+  await client.delete({ prefix: "behind/" });
+  await using last = await election.campaign("last", { ttl });
+  expected.push("leader", "last");
+
+  const watch = t.mock.method(client, "watch");
+  const values: (string | undefined)[] = [];
+  for (const _ of expected) values.push((await observed.next()).value?.text());
+  assert.deepEqual(values, expected);
+  assert.equal(watch.mock.callCount(), 3);
+
+  await last.proclaim("present");
+  assert.equal((await observed.next()).value?.text(), "present");
+  await observed.return();
+});
+
 test("an observer that falls behind a compaction continues with the current leader", async () => {
   const election = client.election("compacted");
   const first = await election.campaign("first", { ttl });
