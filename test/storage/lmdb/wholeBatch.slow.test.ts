@@ -1,12 +1,15 @@
 // The package lmdb begins to write a batch while it is being filled, but must not commit a part.
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { test } from "node:test";
+import { Worker } from "node:worker_threads";
 import { Child } from "../../../bench/harness/child.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { Table } from "../../../src/storage/engine.ts";
 import { loadAddon } from "../../../src/storage/lmdb/engineChoice.ts";
 import { openTables } from "../../../src/storage/lmdb/lmdbTables.ts";
-import { nodeArgs } from "../../support/paths.ts";
-import { onEachEngine } from "./storeFixture.ts";
+import { nodeArgs, runnable } from "../../support/paths.ts";
+import { engines, onEachEngine } from "./storeFixture.ts";
 
 const crashing = nodeArgs(new URL("./wholeBatchChild.ts", import.meta.url));
 
@@ -33,3 +36,13 @@ onEachEngine(
     assert.deepEqual(counts, { old: 2_000, other: 0 });
   },
 );
+
+test("lmdb: a thread of a program can be terminated while it fills a batch", {
+  skip: !engines.includes("lmdb") && "lmdb does not load",
+}, async () => {
+  const script = runnable(new URL("./fillingWorker.mjs", import.meta.url));
+  const worker = new Worker(script, { execArgv: [], workerData: tempDir() });
+  await once(worker, "message");
+
+  assert.equal(await worker.terminate(), 1);
+});

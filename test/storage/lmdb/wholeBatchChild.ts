@@ -1,10 +1,14 @@
 // A process that writes one large batch, and kills itself while it fills a second one.
 //   wholeBatchChild.ts DIRECTORY ENGINE
+import { tuneThreads } from "../../../src/base/v8Flags.ts";
 import { Table } from "../../../src/storage/engine.ts";
 import { findStoreEngine } from "../../../src/storage/engineNames.ts";
 import { chooseAddon } from "../../../src/storage/lmdb/engineChoice.ts";
 import { openTables } from "../../../src/storage/lmdb/lmdbTables.ts";
 import { numbered } from "./storeFixture.ts";
+
+// Only a server begins a batch early.
+tuneThreads();
 
 const [, , directory = "", name = ""] = process.argv;
 const addon = chooseAddon(findStoreEngine(name) ?? "auto", undefined);
