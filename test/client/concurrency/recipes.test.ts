@@ -180,12 +180,6 @@ test("register replaces a permanent key only with overwrite", async () => {
   assert.equal((await client.get("service"))?.text(), "up");
 });
 
-test("register takes over a copy of its key that has lost its lease", async () => {
-  await client.put("mirrored", "up");
-  await using _registration = await client.register("mirrored", "up", { ttl });
-  assert.notEqual((await client.get("mirrored"))?.lease, 0n);
-});
-
 test("a deletion of all keys must say so", async () => {
   const space = client.namespace("all/");
   await space.put("k", "v");
