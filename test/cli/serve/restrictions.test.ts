@@ -120,6 +120,16 @@ test("an ignored setting whose restriction is in force causes only a warning", (
   }
 });
 
+test("a CA file does not replace an ignored client-cert-auth on a peer port without TLS", () => {
+  const plainPeers = securedPeers.replace("https:", "http:");
+  for (const given of [
+    withFile(`${plainPeers}  peer-client-cert-auth: true`),
+    withFile(plainPeers, "--peer-client-cert-auth"),
+  ]) {
+    assert.match(rejection(given).message, /peer-client-cert-auth.*(has no effect|is ignored)/);
+  }
+});
+
 test("a restriction beside a configuration file must be in the file too", () => {
   for (const rule of ["--client-cert-auth", "--peer-cert-allowed-cn=a", "--host-whitelist=a"]) {
     assert.match(rejection(withFile(secured, rule)).message, /ignored beside --config-file/, rule);
