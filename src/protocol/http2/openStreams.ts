@@ -10,7 +10,8 @@ export const recentStreamsMax = 128;
 const slotOf = (id: number): number => (id >>> 1) % recentStreamsMax;
 
 export class OpenStreams<Stream extends { readonly id: number }> {
-  readonly #recent = new Array<Stream | undefined>(recentStreamsMax).fill(undefined);
+  /** It grows with the IDs, so a connection with few calls has few slots. */
+  readonly #recent: (Stream | undefined)[] = [];
   readonly #older = new Map<number, Stream>();
   size = 0;
 
