@@ -10,7 +10,8 @@ const wrong = [-1, Number.NaN, Number.NEGATIVE_INFINITY, "5", null] as unknown a
 
 test("client limits that would allow no requests are rejected", () => {
   for (const name of Object.keys(defaultBatchChannelLimits)) {
-    for (const value of wrong) {
+    // An option that is null counts as omitted.
+    for (const value of wrong.filter((one) => one !== null)) {
       const expected = new RegExp(`limits\\.${name} must be a number of at least [01]; received `);
       assert.throws(() => new BatchChannel({ limits: { [name]: value } }), expected);
     }

@@ -128,11 +128,15 @@ test("the same command from a later leader does not raise the revision again", (
 test("a watcher that resumes before the first election is cancelled as compacted", () => {
   const cluster = restored();
   const earlier = revisionOf(restored({ timeMs: nowMs - 1_000 }));
-  const seen = cluster.ids.map((id) => watchAll(cluster.member(id), earlier + 1));
+  const provisional = statuses(cluster)[0]?.revision ?? 0;
+  const watchFrom = (start: number) => cluster.ids.map((id) => watchAll(cluster.member(id), start));
+  const near = watchFrom(provisional + 1);
+  const farAhead = watchFrom(earlier + 1);
 
   const revision = revisionOf(cluster);
 
-  for (const each of seen) assert.deepEqual(each, { revisions: [], compacted: revision - 1 });
+  for (const each of near) assert.deepEqual(each, { revisions: [], compacted: revision - 1 });
+  for (const each of farAhead) assert.deepEqual(each, { revisions: [], compacted: provisional });
 });
 
 test("with a wrong clock, a restore warns and continues above its file, with room for later ones", () => {
