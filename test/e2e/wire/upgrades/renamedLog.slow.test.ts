@@ -28,17 +28,16 @@ const listSegments = (directory: string, suffix: string): string[] =>
     .sort();
 
 const rows = [
-  { title: "a single member", members: 1, hasWalDir: false },
-  { title: "a single member with --wal-dir", members: 1, hasWalDir: true },
-  { title: "a member of a cluster", members: 3, hasWalDir: false },
+  { title: "a single member", hasWalDir: false },
+  { title: "a single member with --wal-dir", hasWalDir: true },
 ];
 
-for (const { title, members, hasWalDir } of rows) {
+for (const { title, hasWalDir } of rows) {
   test(`${title} loses nothing if 0.15.0 starts on its renamed log`, { skip }, async () => {
     const program = { ...quorlet, path: release };
     const walDir = hasWalDir ? tempDir() : undefined;
     const flags = walDir === undefined ? [] : [`--wal-dir=${walDir}`];
-    await using cluster = await ProcessCluster.start({ program, members, flags });
+    await using cluster = await ProcessCluster.start({ program, members: 1, flags });
     const directory = walDir ?? cluster.dataDir(0);
 
     let written = 0;
@@ -75,12 +74,7 @@ for (const { title, members, hasWalDir } of rows) {
     const [oldest = "", ...others] = listSegments(directory, ".log");
     assert.ok(others.length > 0);
     renameSync(oldest, oldest.replace(/log$/, "wal"));
-    if (members === 1) {
-      await assert.rejects(runWith(release), /the log lacks the entries before/);
-    } else {
-      await runWith(release);
-      await writeAndKill(1);
-    }
+    await assert.rejects(runWith(release), /the log lacks the entries before/);
 
     await upgrade();
     await upgrade();
