@@ -7,10 +7,6 @@ updates:
     groups:
       minor:
         update-types: [minor, patch]
-        exclude-patterns: ["@aws-sdk/*", "@smithy/*"]
-      # Separate, because its releases from January 2027 on require Node 22.
-      aws-sdk:
-        patterns: ["@aws-sdk/*", "@smithy/*"]
     ignore:
       # The types must be those of the oldest supported Node.
       - dependency-name: "@types/node"

@@ -13,21 +13,15 @@ concurrency:
   cancel-in-progress: true
 jobs:
   check:
-    name: ${{ matrix.steps }} (${{ matrix.second-node }})
+    name: ${{ matrix.steps }}
     strategy:
       fail-fast: false
       matrix:
-        second-node: [22, 24, 26]
-        steps: [second-node, second-node-rest, package soak simulator]
-        # These do not depend on the second version of Node.
-        include:
-          - { second-node: 26, steps: lint }
-          - { second-node: 26, steps: test }
-          - { second-node: 26, steps: root slow benchmarks }
+        steps: [test, root slow benchmarks, lint, lmdb, lmdb-rest, package soak simulator]
     runs-on: ubuntu-latest
     timeout-minutes: 60
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --privileged
     steps:
       - uses: actions/checkout@34e114876b0b11c390a56381ad16ebd13914f8d5 # v4.3.1
@@ -44,11 +38,10 @@ jobs:
       # etcd 3.6, 3.7 and the Go client are compiled, for which Debian's Go is too old.
       - uses: actions/setup-go@d35c59abb061a4a6fb18e82ac0862c26744d6ab5 # v5.5.0
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache: false
       - run: bash .ci/run ${{ matrix.steps }}
         env:
-          QUORLET_CI_SECOND_NODE: ${{ matrix.second-node }}
           QUORLET_CI_FULL: 1
   smoke:
     strategy:

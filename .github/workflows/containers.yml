@@ -31,7 +31,7 @@ jobs:
           version: v4.0.0
       - uses: actions/setup-go@d35c59abb061a4a6fb18e82ac0862c26744d6ab5 # v5.5.0
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache: false
       - run: npm ci
       - name: Build the images

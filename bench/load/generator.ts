@@ -1,10 +1,6 @@
 // One load generator. In a closed loop, each client starts an operation when its last one
 // completes. In an open loop, operations are due at a fixed rate, and latency counts from then.
-import {
-  type IntervalHistogram,
-  monitorEventLoopDelay,
-  PerformanceObserver,
-} from "node:perf_hooks";
+import { type ELDHistogram, monitorEventLoopDelay, PerformanceObserver } from "node:perf_hooks";
 import { setTimeout as delay } from "node:timers/promises";
 import { failingMsMax, isPersistent } from "../../src/admin/check/loadErrors.ts";
 import { Prng } from "../../src/base/prng.ts";
@@ -322,7 +318,7 @@ class Generator implements Recorder {
 /** Measures this thread from construction until `end`. */
 class UsageMonitor {
   readonly #before = threadTotals();
-  readonly #delay: IntervalHistogram;
+  readonly #delay: ELDHistogram;
   readonly #resolutionMs: number;
   readonly #observer: PerformanceObserver;
   #gcMs = 0;

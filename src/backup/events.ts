@@ -51,7 +51,7 @@ export function decodeEventChange(event: Uint8Array): Change {
 
 /** @param events encoded events, each preceded by its length. */
 export function* decodeEventChanges(events: Buffer): Generator<Change, void> {
-  for (let at = 0; at < events.length; ) {
+  for (let at = 0; at < events.length;) {
     const from = at + eventLengthBytes;
     at = from + events.readUInt32BE(at);
     yield decodeEventChange(events.subarray(from, at));

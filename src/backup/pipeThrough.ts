@@ -2,8 +2,8 @@
 import { pipeline, type Transform } from "node:stream";
 
 /**
- * Fails with the error of the stage that failed first. If the last stage of `stream.pipeline`
- * fails, Node 20 and 22 report an AbortError instead, and do not wait for that stage to clean up.
+ * Fails with the error of the stage that failed first. It waits for the consumer to clean up, also
+ * if an earlier stage has failed.
  */
 export async function pipeThrough(
   source: () => AsyncIterable<Uint8Array>,

@@ -159,7 +159,7 @@ export class RestoredFile {
 
   /** The file's own position is not used, because an earlier attempt may have moved it. */
   async #writeAt(position: number, bytes: Buffer): Promise<void> {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const written = await this.#transfer.file.write(bytes, at, bytes.length - at, position + at);
       at += written.bytesWritten;
     }

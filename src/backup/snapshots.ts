@@ -97,7 +97,7 @@ export async function uploadSnapshot(
   { file, signal, onTransfer }: Transfer,
 ): Promise<string> {
   async function* read(): AsyncGenerator<Uint8Array, void> {
-    for (let at = 0; at < bytes; ) {
+    for (let at = 0; at < bytes;) {
       signal?.throwIfAborted();
       const buffer = Buffer.allocUnsafe(chunkBytes);
       const { bytesRead } = await file.read(buffer, 0, chunkBytes, at);

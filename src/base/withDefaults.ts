@@ -27,8 +27,7 @@ export function withDefaults<Settings extends object>(
 }
 
 /**
- * Like `{ ...base, ...overrides }`, but a field that is undefined or null counts as omitted. On
- * Node 20, it is also several times faster than a spread that adds fields.
+ * Like `{ ...base, ...overrides }`, but a field that is undefined or null counts as omitted.
  */
 export function overlay<Base extends object, Given extends object>(
   base: Base,

@@ -39,7 +39,7 @@ export function* etcdRecords(
   { name, isLast }: { readonly name: string; readonly isLast: boolean },
 ): Generator<EtcdRecord, void> {
   let sum = 0;
-  for (let at = 0; at + frameHeadBytes <= bytes.length; ) {
+  for (let at = 0; at + frameHeadBytes <= bytes.length;) {
     const length = bytes.readUIntLE(at, 6) + bytes.readUInt8(at + 6) * 2 ** 48;
     if (length === 0) return;
 
@@ -98,7 +98,7 @@ function isTorn(bytes: Buffer, from: number, to: number): boolean {
   if (!isLengthPlausible(bytes, from, to)) return false;
   if (to > bytes.length) return true;
 
-  for (let at = from; at < to; ) {
+  for (let at = from; at < to;) {
     const end = Math.min(to, at - (at % sectorBytes) + sectorBytes);
     if (bytes.subarray(at, end).every((byte) => byte === 0)) return true;
     at = end;

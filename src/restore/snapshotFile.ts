@@ -99,7 +99,7 @@ export class SnapshotFile implements ByteSource, Disposable {
   async sha256(end: number, onProgress: OnProgress): Promise<Buffer> {
     const hash = createHash("sha256");
     const chunk = Buffer.allocUnsafe(chunkBytes);
-    for (let at = 0; at < end; ) {
+    for (let at = 0; at < end;) {
       const wanted = Math.min(chunkBytes, end - at);
       const { bytesRead } = await promisify(read)(this.#fd, chunk, 0, wanted, at);
       if (bytesRead === 0) throw new SnapshotFileError("the file was truncated while being read");

@@ -23,8 +23,7 @@ interface Bundle {
 
 /** A member's data directory, or the coordination port of `autojoin` as HOST:PORT. */
 type BundleOrigin =
-  | { readonly dataDir: string }
-  | { readonly address: string; readonly secretFile: string };
+  { readonly dataDir: string } | { readonly address: string; readonly secretFile: string };
 
 /**
  * The result keeps the revocations of the stored bundle, because the member may have missed some.

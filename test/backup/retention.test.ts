@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { listPeriodFiles } from "../../src/backup/archive.ts";
 import {
   bundleName,
@@ -45,11 +45,11 @@ const timesOf = (periods: readonly Period[]): number[][] =>
 const allFiles = (periods: readonly Period[]): string[] =>
   periods.flatMap((one) => [...listPeriodFiles(one)]);
 
-test("retention keeps every moment of the given age, the newest snapshots, and exactly their files", () => {
+test("retention keeps every moment of the given age, the newest snapshots, and exactly their files", async () => {
   const counts = fc.array(fc.integer({ min: 1, max: 5 }), { minLength: 1, maxLength: 4 });
   const rules = fc.record({ keepMs: fc.nat(500), keepSnapshots: fc.nat(6) });
 
-  fc.assert(
+  await fc.assert(
     fc.property(counts, rules, fc.nat(600), (snapshotCounts, retention, nowMs) => {
       const periods = periodsOf(snapshotCounts);
       const kept = retainedPeriods(periods, { ...retention, graceMs: 0 }, ageAt(nowMs));

@@ -100,7 +100,7 @@ class Waiting {
   round(sec: number, { meanwhile, ...changes }: Changes = {}): string {
     this.#change(changes);
     this.actions = [];
-    for (let observation: Observation = { kind: "pauseEnded" }; ; ) {
+    for (let observation: Observation = { kind: "pauseEnded" }; ;) {
       const { state, action } = next(this.#state, observation, sec * 1_000);
       this.#state = state;
       assert.ok(this.actions.push(action) < 10, "a round ends");

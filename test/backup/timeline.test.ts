@@ -1,7 +1,7 @@
 // Recorded times, and their wall-clock meaning, when clocks step and processes change.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Clocks } from "../../src/backup/clocks.ts";
 import type { Manifest } from "../../src/backup/format.ts";
 import { spansMax, Timeline } from "../../src/backup/timeline.ts";
@@ -38,14 +38,14 @@ function manifestOf(timeline: Timeline): Manifest {
   };
 }
 
-test("whatever the wall clock does, ages never exceed the true ones, and a corrected clock gives exact times", () => {
+test("whatever the wall clock does, ages never exceed the true ones, and a corrected clock gives exact times", async () => {
   const phase = fc.record({
     errorMs: fc.constantFrom(0, 0, 0, 5_000, -5_000, hourMs, -hourMs, 720 * hourMs),
     start: fc.constantFrom("continue", "restart", "reboot"),
     seconds: fc.integer({ min: 1, max: 20 }),
   });
 
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(phase, { maxLength: 6 }), (phases) => {
       const host = new Host();
       let timeline = new Timeline(host);

@@ -42,8 +42,8 @@ test("subscribers of quorlet.call receive each call in the caller's async contex
     received.push(`${stage} ${operation}${error instanceof CallError ? ` ${error.reason}` : ""}`);
   };
 
-  const request = new AsyncLocalStorage<unknown>();
-  const channel = tracingChannel("quorlet.call");
+  const request = new AsyncLocalStorage<string>();
+  const channel = tracingChannel<ObservedCall, string>("quorlet.call");
   const listeners = {
     start: note("start"),
     end: note("end"),
@@ -51,7 +51,7 @@ test("subscribers of quorlet.call receive each call in the caller's async contex
     asyncEnd: note("asyncEnd"),
     error: note("error"),
   };
-  channel.start.bindStore(request, (call) => (call as ObservedCall).path);
+  channel.start.bindStore(request, (call) => call.path);
   channel.subscribe(listeners);
   const client = new Client(halfBroken());
 

@@ -2,7 +2,11 @@
 import assert from "node:assert/strict";
 import { getEventListeners, once } from "node:events";
 import { createServer as createHttp1Server } from "node:http";
-import { createServer as createHttp2Server, type OutgoingHttpHeaders } from "node:http2";
+import {
+  createServer as createHttp2Server,
+  type OutgoingHttpHeaders,
+  type ServerHttp2Stream,
+} from "node:http2";
 import type { AddressInfo, Server } from "node:net";
 import { after, before, type TestContext, test } from "node:test";
 import { errNoLeader, errResponseTooLarge } from "../../src/base/errors.ts";
@@ -209,7 +213,7 @@ async function connectTo(t: TestContext, server: Server): Promise<Client> {
 
 test("a response from a proxy is a temporary error that names the HTTP status", async (t) => {
   let headers: OutgoingHttpHeaders = {};
-  const http2 = createHttp2Server().on("stream", (stream) => {
+  const http2 = createHttp2Server().on("stream", (stream: ServerHttp2Stream) => {
     stream.on("error", () => {}).respond(headers, { endStream: true });
   });
   const proxied = await connectTo(t, http2);

@@ -85,7 +85,7 @@ test("the membership policy can disable strict checks and promote learners autom
 
   const added = await cluster.addMember({ learner: true });
   const client = cluster.client();
-  for (let isLearner = true; isLearner; ) {
+  for (let isLearner = true; isLearner;) {
     const { members } = await client.memberList();
     isLearner = members.find(({ id }) => id === added.id)?.isLearner ?? true;
   }

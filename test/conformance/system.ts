@@ -7,7 +7,7 @@ export class SetupError extends Error {}
 /** With these flags of `unshare`, a test has its own ports, and its processes end with it. */
 export const namespaceFlags = ["--net", "--pid", "--fork", "--kill-child", "--mount-proc"];
 
-const goMinorVersionMin = 26;
+const goMinorVersionMin = 27;
 
 const packageByProgram = {
   curl: "curl",

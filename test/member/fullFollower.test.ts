@@ -35,7 +35,7 @@ test("a follower with a full disk reports it, logs dropped entries once, and end
   assert.equal(warnings.filter((line) => line.startsWith("not accepting entries")).length, 1);
 
   // The longest pause begins with an attempt.
-  for (sentBytes = 0; sentBytes < 1_000_000; ) cluster.tick(1);
+  for (sentBytes = 0; sentBytes < 1_000_000;) cluster.tick(1);
   setFull(false);
   cluster.tick(1);
   assert.equal(cluster.appliedOf(id), cluster.appliedOf(leader.id));

@@ -7,7 +7,7 @@ import { type TestContext, test } from "node:test";
 import { type DialOptions, dial } from "../../src/net/dial.ts";
 
 const url = new URL("http://member.test:2380");
-const turn = (): Promise<void> => new Promise(setImmediate);
+const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 const resolveTo = (addresses: readonly string[]) => async () =>
   addresses.map((address) => ({ address, family: isIP(address) }));
 const errorWith = (code: string): Error => Object.assign(new Error(`connect ${code}`), { code });

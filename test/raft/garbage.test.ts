@@ -1,7 +1,7 @@
 // Forged messages cause no exception and no loss of committed entries.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { MemberId } from "../../src/base/brand.ts";
 import type { Message } from "../../src/raft/message.ts";
 import { ManualCluster } from "./manualCluster.ts";
@@ -69,8 +69,8 @@ const someMessage = fc.record({
 const forged = (value: unknown): Message => value as Message;
 
 for (const role of ["follower", "candidate", "leader"]) {
-  test(`a ${role} survives any sequence of forged messages`, () => {
-    fc.assert(
+  test(`a ${role} survives any sequence of forged messages`, async () => {
+    await fc.assert(
       fc.property(fc.array(someMessage, { maxLength: 30 }), (messages) => {
         const cluster = clusterOf(role);
         const before = cluster.applied(one).slice();

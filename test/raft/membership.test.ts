@@ -1,7 +1,7 @@
 // Membership changes: semantics, encoding and malformed input.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { LogIndex, MemberId, Term } from "../../src/base/brand.ts";
 import { Configurations } from "../../src/raft/configurations.ts";
 import {
@@ -64,8 +64,8 @@ const anyChange: fc.Arbitrary<MembershipChange> = fc.oneof(
   fc.constant<MembershipChange>({ kind: "leave" }),
 );
 
-test("a membership change and its context survive encoding and decoding", () => {
-  fc.assert(
+test("a membership change and its context survive encoding and decoding", async () => {
+  await fc.assert(
     fc.property(anyChange, fc.uint8Array({ maxLength: 40 }), (change, context) => {
       const decoded = decodeChange(encodeChange(change, context));
       assert.deepEqual(decoded?.change, change);
@@ -74,8 +74,10 @@ test("a membership change and its context survive encoding and decoding", () => 
   );
 });
 
-test("decodeChange returns undefined for invalid bytes and never throws", () => {
-  fc.assert(fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => void decodeChange(bytes)));
+test("decodeChange returns undefined for invalid bytes and never throws", async () => {
+  await fc.assert(
+    fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => void decodeChange(bytes)),
+  );
   assert.equal(decodeChange(new Uint8Array()), undefined);
   assert.equal(decodeChange(Uint8Array.of(2, 0, 0, 0)), undefined, "another version");
   assert.equal(decodeChange(Uint8Array.of(1, 0, 0, 0)), undefined, "no id");

@@ -1,7 +1,7 @@
 // Majorities against their definition: how many voters hold at least this index?
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { LogIndex, MemberId } from "../../src/base/brand.ts";
 import { jointIndex, jointVote, voteResult } from "../../src/raft/quorum.ts";
 
@@ -29,9 +29,9 @@ test("jointIndex returns the highest index stored by a majority", () => {
   }
 });
 
-test("jointIndex is the highest index that more than half of the voters reached", () => {
+test("jointIndex is the highest index that more than half of the voters reached", async () => {
   const indexes = fc.array(fc.nat(20), { minLength: 1, maxLength: 9 });
-  fc.assert(
+  await fc.assert(
     fc.property(indexes, (acked) => {
       const index = indexOfMajority(acked, acked.length);
       const holders = (least: number): number => acked.filter((one) => one >= least).length;

@@ -106,7 +106,7 @@ export async function contentOf(endpoint: string): Promise<Fields> {
 async function keysOf(root: UserSession): Promise<string> {
   const sum = createHash("sha1");
   let count = 0;
-  for (let key = Buffer.of(0); ; ) {
+  for (let key = Buffer.of(0); ;) {
     const page = await root.call("KV/Range", { key, range_end: Buffer.of(0), limit: pageKeys });
     const kvs = listOf<Fields>(page.kvs);
     for (const kv of kvs) sum.update(Object.entries(kv).join());

@@ -231,7 +231,7 @@ test("the dashboard destroys nothing by accident", { skip }, async (t) => {
     await tab.waitForText(ending, "Full key");
     await tab.button("Delete").click();
 
-    // biome-ignore lint/performance/useDomNodeTextContent: only the rendered text can lose a space.
+    // Only the rendered text can lose a space.
     const question = await page.locator("#question").innerText();
     assert.equal(question, `Delete the key a  b\\xc2\\xa0${ending}?`);
     await tab.button("Cancel").click();

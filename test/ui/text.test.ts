@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { fromLatin1, toLatin1 } from "../../src/base/bytes.ts";
 import { KeyTree } from "../../src/ui/keys/keyTree.ts";
 import { escapeBytes, shownKey, unescapeBytes } from "../../src/ui/text/byteText.ts";
@@ -15,7 +15,7 @@ import {
   textIn,
 } from "../../src/ui/text/valueText.ts";
 
-test("escaped keys and edited values convert back to their original bytes", () => {
+test("escaped keys and edited values convert back to their original bytes", async () => {
   const parts = [
     "\\",
     "x",
@@ -38,16 +38,16 @@ test("escaped keys and edited values convert back to their original bytes", () =
     assert.equal(toLatin1(encodeDraft(createEscapedDraft(fromLatin1(latin1)))), latin1);
   });
 
-  fc.assert(property, { numRuns: 3_000 });
+  await fc.assert(property, { numRuns: 3_000 });
   assert.equal(shownKey(" a b "), "\\x20a b\\x20");
 });
 
-test("JSON is indented and keeps its numbers", () => {
+test("JSON is indented and keeps its numbers", async () => {
   const indented = (json: string): string => textIn("JSON", Buffer.from(json));
   const property = fc.property(fc.array(fc.jsonValue({ maxDepth: 4 })), (value) => {
     assert.equal(indented(JSON.stringify(value)), JSON.stringify(value, undefined, 2));
   });
-  fc.assert(property);
+  await fc.assert(property);
 
   assert.equal(indented("[ 9007199254740993,1.0]"), "[\n  9007199254740993,\n  1.0\n]");
   assert.ok(indented("[".repeat(10_000) + "]".repeat(10_000)).length < 1_000_000);

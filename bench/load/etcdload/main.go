@@ -2,7 +2,7 @@
 // official clientv3. One clientv3.Client per connection; --clients goroutines share
 // the connections round robin; each goroutine has one request outstanding.
 //
-// Build it with Go 1.26 or later, from the repository's root:
+// Build it with Go 1.27 or later, from the repository's root:
 //
 //	go build -C bench/load/etcdload -o "$PWD/.build/etcdload"
 package main

@@ -145,7 +145,7 @@ function makeSpace(
   used: number,
 ): boolean {
   const asked = new Set<OpenAccount>();
-  for (let lacking = needed; lacking > 0; ) {
+  for (let lacking = needed; lacking > 0;) {
     const group = heaviest(totals.groups.values(), groupUsed) ?? ownGroup;
     const others = [...group.accounts].filter((account) => !asked.has(account));
     const account = heaviest(others, group === ownGroup ? used : 0);

@@ -90,7 +90,7 @@ function readLong(arg: string, remaining: string[], reading: Reading): void {
 /** Accepts `-i`, `-w json`, `-wjson`, `-w=json`, or several letters and a value for the last. */
 function readShorts(arg: string, remaining: string[], reading: Reading): void {
   const { table } = reading;
-  for (let letters = arg.slice(1); letters !== ""; ) {
+  for (let letters = arg.slice(1); letters !== "";) {
     const letter = letters.charAt(0);
     const [name, flag] = Object.entries(table).find(([, { short }]) => short === letter) ?? [];
     if (name === undefined || flag === undefined) {

@@ -1,7 +1,7 @@
 // `quorlet dev -- COMMAND`: runs a program against a temporary cluster.
 import { constants } from "node:os";
 import { isatty } from "node:tty";
-import spawn from "cross-spawn";
+import { spawn } from "cross-spawn";
 import type { ClusterOptions } from "../../cluster/clusterOptions.ts";
 import type { DevScenario } from "./dev.ts";
 import { type DevCluster, startDev } from "./devCluster.ts";

@@ -18,8 +18,7 @@ interface ReachableRow {
 }
 
 export type Row =
-  | ReachableRow
-  | { readonly endpoint: string; readonly status: undefined; readonly reason: string };
+  ReachableRow | { readonly endpoint: string; readonly status: undefined; readonly reason: string };
 
 export interface View {
   readonly rows: readonly Row[];

@@ -3,7 +3,7 @@ import { startTestCluster, type TestCluster } from "./testCluster.ts";
 
 const openClusters = new Set<TestCluster>();
 
-/** Starts the shared cluster for node:test, from Node 24 on. `quorlet/testing/setup` exports it. */
+/** Starts the shared cluster for node:test. `quorlet/testing/setup` exports it. */
 export async function globalSetup(): Promise<void> {
   await setup();
 }

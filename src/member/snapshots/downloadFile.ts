@@ -101,7 +101,7 @@ class ChunkQueue {
 
   /** @param fillBytes number of zeros to add after the bytes. */
   add(bytes: Buffer, fillBytes: number): void {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const count = Math.min(bytes.length - at, this.#size - this.#length);
       this.#open.set(count === bytes.length ? bytes : bytes.subarray(at, at + count), this.#length);
       at += count;

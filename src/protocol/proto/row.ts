@@ -21,7 +21,7 @@ export const RowTag = {
 const two32 = 0x1_0000_0000;
 /** The maximum size of all fields except key and value, plus the tags and lengths of those two. */
 export const rowFieldBytesMax = 4 * 11 + 2 * 6;
-// On Node 20, a loop up to this length is faster than creating a view and calling the runtime.
+// A loop up to this length is faster than creating a view and calling the runtime.
 const loopBytesMax = 48;
 
 /** Positions of a put's key and value. */

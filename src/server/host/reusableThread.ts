@@ -9,8 +9,7 @@ import type { HostThread, MemberHost } from "./memberHost.ts";
 import { OpenResources } from "./openResources.ts";
 
 export type ToReusableThread =
-  | ToMember
-  | { readonly kind: "assign"; readonly data: MemberThreadData };
+  ToMember | { readonly kind: "assign"; readonly data: MemberThreadData };
 
 /** After "idle", the thread sends nothing until the next "assign". */
 export type FromReusableThread = FromMember | { readonly kind: "idle" };

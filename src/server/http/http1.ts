@@ -2,8 +2,9 @@
 
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { Socket } from "node:net";
-import { Duplex, Readable } from "node:stream";
+import { type Duplex, Readable } from "node:stream";
 import { addressOf } from "../../base/addressOf.ts";
+import { joinStreams } from "../../net/joinStreams.ts";
 import { immediateBytesMax } from "../../protocol/http2/limits.ts";
 import type { CapacityWaiter } from "../../protocol/memory/responseQueue.ts";
 import { corsFields, disallowedHost, hasDisallowedOrigin } from "./access.ts";
@@ -43,9 +44,9 @@ const pipelinedMax = 64;
 const closeIdleEveryMs = 20;
 
 /**
- * Node 26 consumes the body of a request that it upgrades, so `#onUpgrade` could not have it parsed
+ * Node consumes the body of a request that it upgrades, so `#onUpgrade` could not have it parsed
  * again. It serves such a request normally instead, but drops requests that were pipelined directly
- * behind it. Node 20 ignores this option.
+ * behind it.
  */
 const noUpgradeWithBody = {
   shouldUpgradeCallback: ({ headers }: IncomingMessage): boolean =>
@@ -151,7 +152,7 @@ export class Http1Server {
     if (socket.readableEnded) {
       // An ended stream accepts no `unshift`.
       const readable = Readable.from([first], { objectMode: false });
-      this.#server.emit("connection", Duplex.from({ readable, writable: socket }));
+      this.#server.emit("connection", joinStreams({ readable, writable: socket }));
       return;
     }
 
@@ -159,11 +160,6 @@ export class Http1Server {
     // Remove the time limit between two requests.
     if (socket instanceof Socket) socket.setTimeout(0);
     this.#server.emit("connection", socket);
-    // Node 20 also emits this event if the parser has paused the socket meanwhile, and would then
-    // read the whole body.
-    socket.once("resume", () => {
-      if (socket.isPaused()) socket.emit("pause");
-    });
     socket.resume();
   }
 

@@ -167,7 +167,7 @@ export class JsonTokens {
     let text = "";
     let from = start;
 
-    for (let at = bytes.indexOf(backslash, start); at >= 0 && at < end; ) {
+    for (let at = bytes.indexOf(backslash, start); at >= 0 && at < end;) {
       text += bytes.toString("utf8", from, at);
       const kind = String.fromCharCode(bytes[at + 1] ?? 0);
       from = at + (kind === "u" ? 6 : 2);

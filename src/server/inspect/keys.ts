@@ -70,7 +70,7 @@ export function listKeyHistory(
 
   const { store, revisionTimes } = context.applier;
   const items: KeyRevision[] = [];
-  for (let at = from || store.revision; at >= store.compactedRevision; ) {
+  for (let at = from || store.revision; at >= store.compactedRevision;) {
     const change = store.read.lastChange(key, at);
     if (change === undefined) break;
     if (context.budget.isSpent) return { items, next: at };

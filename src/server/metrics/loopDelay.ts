@@ -1,13 +1,13 @@
 // The delay of the event loop. Sampling wakes the thread 50 times a second, so it runs only while
 // the metrics are being scraped.
-import { type IntervalHistogram, monitorEventLoopDelay } from "node:perf_hooks";
+import { type ELDHistogram, monitorEventLoopDelay } from "node:perf_hooks";
 import type { MetricsText } from "./text.ts";
 
 const resolutionMs = 20;
 /** Sampling stops this long after the last scrape, when Prometheus considers a series stale. */
 export const samplingMs = 5 * 60_000;
 
-type Sampler = Pick<IntervalHistogram, "enable" | "disable" | "percentile" | "reset">;
+type Sampler = Pick<ELDHistogram, "enable" | "disable" | "percentile" | "reset">;
 
 export class LoopDelay {
   readonly #newSampler: () => Sampler;

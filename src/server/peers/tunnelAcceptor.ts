@@ -39,7 +39,7 @@ export interface TunnelOptions {
 export function acceptTunnels(server: Server, options: TunnelOptions): void {
   const listeners = server.listeners("connection");
   const toServer = (stream: Socket | TunnelStream): void => {
-    for (const listener of listeners) listener.call(server, stream);
+    for (const listener of listeners) Reflect.apply(listener, server, [stream]);
   };
   const http = createTunnelServer({ toPeerPort: toServer, ...options });
 

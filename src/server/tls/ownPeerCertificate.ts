@@ -1,12 +1,13 @@
 // Checks a member's peer certificate before a conversion. The member performs handshakes with
 // itself in memory, so the result is that of a peer with the same settings.
 import type { X509Certificate } from "node:crypto";
-import { Duplex, PassThrough } from "node:stream";
+import { PassThrough } from "node:stream";
 import { createServer } from "node:tls";
 import { errorCode, errorMessage } from "../../base/builtins.ts";
 import { silentLog } from "../../base/ports.ts";
 import { isValidNow, signersOf } from "../../net/directIssuer.ts";
 import { coversHost } from "../../net/hostNames.ts";
+import { joinStreams } from "../../net/joinStreams.ts";
 import { hostOf } from "../../net/proxyRules.ts";
 import { NotAdmittedError, type OutgoingTls, secureStream } from "../../net/secureStream.ts";
 import { outgoingHint, shortKey } from "../peers/setupHints.ts";
@@ -108,8 +109,8 @@ async function shakeHands(
   side: "client" | "server",
 ): Promise<void> {
   const [up, down] = [new PassThrough(), new PassThrough()];
-  const clientEnd = Duplex.from({ readable: down, writable: up });
-  const serverEnd = Duplex.from({ readable: up, writable: down });
+  const clientEnd = joinStreams({ readable: down, writable: up });
+  const serverEnd = joinStreams({ readable: up, writable: down });
   for (const end of [clientEnd, serverEnd]) end.on("error", () => {});
 
   const accepted = new Promise<unknown>((resolve, reject) => {

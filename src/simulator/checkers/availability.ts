@@ -91,7 +91,7 @@ function checkPair(cluster: SimCluster, { leader, follower, others }: Roles): vo
   }
 
   const endUs = queue.nowUs + pairRecoveryUs;
-  for (let normalSinceUs = queue.nowUs; queue.nowUs < normalSinceUs + afterRecoveryUs; ) {
+  for (let normalSinceUs = queue.nowUs; queue.nowUs < normalSinceUs + afterRecoveryUs;) {
     check(queue.nowUs < endUs, "liveness", () => `${name}: writes at m${healthy.id} are overdue`);
 
     let isDone = false;

@@ -37,7 +37,7 @@ export function* allHoldAt(
     const { to } = keyRange(guard.key, guard.rangeEnd);
     const at = { revision, keysMax: step.keys };
     let isEmpty = true;
-    for (let from: Uint8Array | undefined = guard.key; from !== undefined; ) {
+    for (let from: Uint8Array | undefined = guard.key; from !== undefined;) {
       if (!isFirstStep) yield;
       isFirstStep = false;
 

@@ -194,7 +194,7 @@ export class PrefixQuotas {
       return low;
     };
 
-    for (let next = 0; next < slots.length; ) {
+    for (let next = 0; next < slots.length;) {
       const position = prefixes.findPosition(keyAt(next));
       const quota = this.all[position];
       if (quota === undefined) return;

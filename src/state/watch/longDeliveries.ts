@@ -105,7 +105,7 @@ export class LongDeliveries {
 
   round(): void {
     for (const delivery of this.#fetching.splice(0)) this.#enqueue(delivery);
-    for (let cost = 0; cost < roundCostMax; ) {
+    for (let cost = 0; cost < roundCostMax;) {
       const delivery = this.#queue.shift();
       if (delivery === undefined) return;
       if (this.#open.get(delivery.watcher.stream) === delivery) cost += this.#step(delivery);

@@ -121,7 +121,7 @@ function copyRows(trees: LmdbTrees, env: LmdbEnv, onStep: (bytes: number) => voi
   const packer = new RowPacker();
   for (const table of Object.values(Table)) {
     const rows = trees.rows(table, { isChecked: true });
-    for (let isMore = true; isMore; ) {
+    for (let isMore = true; isMore;) {
       let bytes = 0;
       env.writeNow((put) => {
         let count = 0;

@@ -133,7 +133,7 @@ export class LmdbLookup {
 
       // Find the last node at or below the key. The first node of a branch has no key.
       let low = 0;
-      for (let high = this.#count(bytes); low + 1 < high; ) {
+      for (let high = this.#count(bytes); low + 1 < high;) {
         const middle = (low + high) >>> 1;
         if (compareKey(bytes, this.#nodeAt(bytes, middle), key) <= 0) low = middle;
         else high = middle;

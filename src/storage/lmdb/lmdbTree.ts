@@ -224,7 +224,7 @@ class TreeNodes {
 
       // The first key of a branch is ignored: that child holds everything below the second key.
       let next = layout.headBytes + (isLeaf ? 0 : 2);
-      for (let end = this.#ends[i] ?? 0; next < end; ) {
+      for (let end = this.#ends[i] ?? 0; next < end;) {
         const middle = next + (((end - next) >>> 2) << 1);
         const order = compareBytes(this.#keyAt(page, middle), key);
         if (order < 0 || (order === 0 && !isLeaf)) next = middle + 2;

@@ -48,7 +48,7 @@ export class PageReader {
       return this.#readFile(target, 0, offset, count);
     }
 
-    for (let done = 0; done < count; ) {
+    for (let done = 0; done < count;) {
       const at = offset + done;
       const from = at % blockBytes;
       const block = this.#blockAt(at);

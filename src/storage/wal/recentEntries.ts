@@ -58,7 +58,7 @@ export class RecentEntries {
   }
 
   dropBefore(index: number): void {
-    for (let first = this.#entries[this.#head]; first && first.index < index; ) {
+    for (let first = this.#entries[this.#head]; first && first.index < index;) {
       this.#dropOldest();
       first = this.#entries[this.#head];
     }

@@ -1,7 +1,7 @@
 // Commands whose member has no leader.
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { createServer } from "node:http2";
+import { createServer, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
@@ -22,7 +22,7 @@ async function startMember(t: TestContext, selectError: (path: string) => EtcdEr
   server.on("session", () => {
     member.connectionCount++;
   });
-  server.on("stream", (stream, headers) => {
+  server.on("stream", (stream: ServerHttp2Stream, headers) => {
     const { code, message } = selectError(headers[":path"] ?? "");
     const status = { "grpc-status": code, "grpc-message": message };
     stream.on("error", () => {});

@@ -1,7 +1,7 @@
 // The tree of intervals against a plain list, and its height.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type Interval, RangeTree } from "../../../src/base/collections/rangeTree.ts";
 import { cpuMsOf } from "../../support/cpuTime.ts";
 
@@ -28,8 +28,8 @@ const nameOf = ({ from, to }: Interval): string => JSON.stringify([from, to ?? n
 const holds = ({ from, to }: Interval, key: string): boolean =>
   from <= key && (to === undefined || key < to);
 
-test("RangeTree finds the same intervals as a linear search", () => {
-  fc.assert(
+test("RangeTree finds the same intervals as a linear search", async () => {
+  await fc.assert(
     fc.property(fc.array(actArb, { maxLength: 200 }), (acts) => {
       const tree = new RangeTree<string>();
       const list = new Map<string, Interval>();

@@ -78,7 +78,7 @@ test("a proxy's rejection ends a command, unless a member has responded before",
     stream.on("wantTrailers", () => stream.sendTrailers(trailers));
     stream.end(framed(new Uint8Array()));
   };
-  const proxy = createHttp2Server().on("stream", (stream) => {
+  const proxy = createHttp2Server().on("stream", (stream: ServerHttp2Stream) => {
     stream.on("error", () => {});
     stream.once("data", (request: Buffer) => respond(stream, request)).resume();
   });

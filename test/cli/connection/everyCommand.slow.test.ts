@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
-import { createSecureServer } from "node:http2";
+import { createSecureServer, type ServerHttp2Stream } from "node:http2";
 import { type AddressInfo, createServer, type Server } from "node:net";
 import { join } from "node:path";
 import { after, test } from "node:test";
@@ -44,17 +44,20 @@ const plainServer = createServer((socket) => {
   socket.destroy();
 });
 
-const otherCluster = createSecureServer(issue("other")).on("stream", (stream, headers) => {
-  const path = headers[":path"] ?? "";
-  const isHello = path === "/quorlet.Inspect/Hello";
-  if (isHello) probes++;
-  // Doctor reports on the other cluster as far as that needs no credentials.
-  if (headers.token || !(isHello || path.endsWith("/Status"))) violations.push(path);
-  stream.on("error", () => {}).resume();
-  stream.respond({ ":status": 200 }, { waitForTrailers: true });
-  stream.on("wantTrailers", () => stream.sendTrailers(isHello ? { "grpc-status": 0 } : denied));
-  stream.end(isHello ? framed(Buffer.from('{"clusterId":"2","id":"2"}')) : undefined);
-});
+const otherCluster = createSecureServer(issue("other")).on(
+  "stream",
+  (stream: ServerHttp2Stream, headers) => {
+    const path = headers[":path"] ?? "";
+    const isHello = path === "/quorlet.Inspect/Hello";
+    if (isHello) probes++;
+    // Doctor reports on the other cluster as far as that needs no credentials.
+    if (headers.token || !(isHello || path.endsWith("/Status"))) violations.push(path);
+    stream.on("error", () => {}).resume();
+    stream.respond({ ":status": 200 }, { waitForTrailers: true });
+    stream.on("wantTrailers", () => stream.sendTrailers(isHello ? { "grpc-status": 0 } : denied));
+    stream.end(isHello ? framed(Buffer.from('{"clusterId":"2","id":"2"}')) : undefined);
+  },
+);
 
 const plainUrl = `http://127.0.0.1:${await listen(plainServer)}`;
 const otherUrl = `https://127.0.0.1:${await listen(otherCluster)}`;

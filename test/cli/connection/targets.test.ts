@@ -36,7 +36,7 @@ async function mockMember(
   respond: (method: string, stream: ServerHttp2Stream) => Uint8Array | undefined,
 ) {
   const calls: string[] = [];
-  const server = createServer().on("stream", (stream, headers) => {
+  const server = createServer().on("stream", (stream: ServerHttp2Stream, headers) => {
     const method = headers[":path"]?.split("/")[2] ?? "";
     const isHealthCheck = method === "Check";
     if (!isHealthCheck) calls.push(`${method} ${headers.token ?? ""}`.trim());

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { after, test } from "node:test";
 import { promisify } from "node:util";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { bytesToString, stringToBytes } from "../../../src/admin/text/byteStrings.ts";
 import { quoted } from "../../../src/admin/text/goText.ts";
 import { LineReader } from "../../../src/cli/input/lineReader.ts";
@@ -21,7 +21,7 @@ const environment = { ETCDCTL_ENDPOINTS: server.endpoints.join() };
 const ctl = (args: readonly string[], input = "") => ownCtl({ args, input, environment });
 const binary = findEtcdctls().find(({ version }) => version === "3.5");
 
-test(`any bytes survive decoding, quoting and splitting (seed ${seed})`, () => {
+test(`any bytes survive decoding, quoting and splitting (seed ${seed})`, async () => {
   const boundaries = fc.constantFrom(
     0x80,
     0x8f,
@@ -39,7 +39,7 @@ test(`any bytes survive decoding, quoting and splitting (seed ${seed})`, () => {
     0xf4,
   );
 
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.oneof(fc.nat(255), boundaries)), (bytes) => {
       const text = bytesToString(Buffer.from(bytes));
       assert.deepEqual([...stringToBytes(text)], bytes);
@@ -73,12 +73,9 @@ test(`txn quotes and splits like etcdctl (seed ${seed})`, {
       textOf([...plain, ...escapes, " ", "\t"]).map((text) => `"${start}${text}"`),
     );
   const gap = fc.constantFrom(" ", "  ", "\t", "\f", " \r");
-  const puts = fc
-    .sample(fc.tuple(gap, word("d/N/"), gap, word("v"), fc.constantFrom("", " ", "\r")), {
-      seed,
-      numRuns: 600,
-    })
-    .map((parts, i) => `put${parts.join("").replace("N", `${i}`)}\n`);
+  const line = fc.tuple(gap, word("d/N/"), gap, word("v"), fc.constantFrom("", " ", "\r"));
+  const lines = await fc.sample(line, { seed, numRuns: 600 });
+  const puts = lines.map((parts, i) => `put${parts.join("").replace("N", `${i}`)}\n`);
 
   const takeKeys = async () => (await ctl(["del", "d/", "--prefix", "--prev-kv", "--hex"])).stdout;
   while (puts.length > 0) {

@@ -35,7 +35,7 @@ async function serve(t: TestContext, scripts: readonly Script[], commandTimeoutM
   let requests = 0;
   const tokens: unknown[] = [];
   const server = createServer().listen(0, "127.0.0.1");
-  server.on("stream", (stream, { ":path": path = "", token }) => {
+  server.on("stream", (stream: ServerHttp2Stream, { ":path": path = "", token }) => {
     stream.on("error", () => {});
     if (path === range) tokens.push(token);
     if (path === put || path === range) scripts[Math.min(requests++, scripts.length - 1)]?.(stream);

@@ -29,7 +29,7 @@ export const loadCommit = (commit: string): Promise<RunSeed> =>
       outfile,
       bundle: true,
       platform: "node",
-      target: "node20",
+      target: "node26",
       nodePaths: [join(projectRoot, "node_modules")],
       logLevel: "silent",
     });

@@ -28,11 +28,7 @@ import { VirtualTime } from "./virtualTime.ts";
 
 /** A stop is too short to be observed in this way, and has its own test. */
 type Fault =
-  | Exclude<Condition, "stopping">
-  | "alarm"
-  | "quorumLost"
-  | "allDisksFull"
-  | "slowCommits";
+  Exclude<Condition, "stopping"> | "alarm" | "quorumLost" | "allDisksFull" | "slowCommits";
 
 const key = Buffer.from("key");
 const value = Buffer.from("1");

@@ -1,7 +1,7 @@
 // A sample of the table of clients and faults. QUORLET_SEED selects its rows.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { scaled } from "../../support/scale.ts";
 import { listRows, type RouteName } from "./table.ts";
 import { findMissingTool, runTrial } from "./trial.ts";
@@ -17,7 +17,7 @@ const routeGroups: readonly (readonly RouteName[])[] = [
 
 for (const routes of routeGroups) {
   const rows = listRows().filter(({ route }) => routes.includes(route));
-  const sample = fc.sample(fc.constantFrom(...rows), { seed, numRuns: scaled(1) });
+  const sample = await fc.sample(fc.constantFrom(...rows), { seed, numRuns: scaled(1) });
 
   for (const row of sample) {
     test(`all clients continue: ${row.route}, ${row.fault} (seed ${seed})`, { skip }, async () => {

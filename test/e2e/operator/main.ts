@@ -17,7 +17,7 @@ async function passes(seed: number, trace: (line: string) => void): Promise<bool
   const onChecked = (rule: string): void => void rules.add(rule);
   const steps = runSequence({ hosts, random: new Prng(seed), trace, onChecked });
   try {
-    for (let step = steps.next(); !step.done; ) step = steps.next(await step.value);
+    for (let step = steps.next(); !step.done;) step = steps.next(await step.value);
     console.log(`seed ${seed} (${hosts.kind}) passed ${[...rules].join(", ")}`.trim());
     return true;
   } catch (error) {

@@ -1,4 +1,4 @@
-// Steps that undo a setup. Node 20 has no AsyncDisposableStack.
+// Steps that undo a setup. Unlike an AsyncDisposableStack, it can be used again after a run.
 
 export class Cleanup {
   readonly #steps: (() => unknown)[] = [];

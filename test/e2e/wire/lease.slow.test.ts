@@ -35,8 +35,7 @@ const types: Readonly<Record<string, readonly [string, string]>> = {
 };
 
 type Response =
-  | { readonly rejection: string }
-  | { readonly fields: Readonly<Record<string, unknown>> };
+  { readonly rejection: string } | { readonly fields: Readonly<Record<string, unknown>> };
 
 async function responseOf(client: WireClient, { method, fields }: Call): Promise<Response> {
   const [request = "", response = ""] = types[method] ?? [];

@@ -224,7 +224,7 @@ async function untilChanged(
   members: readonly MemberHandle[],
   ...names: readonly string[]
 ): Promise<void> {
-  for (const endMs = performance.now() + waitMsMax; ; ) {
+  for (const endMs = performance.now() + waitMsMax; ;) {
     await pages.sample(members);
     const waiting = names.filter((name) => !pages.changed.has(name));
     if (waiting.length === 0) return;
@@ -315,7 +315,7 @@ async function newMember(pages: Pages, cluster: Cluster, gateway: GatewayClient)
   const promote = (id: bigint): Promise<GatewayResponse> =>
     gateway.post("/v3/cluster/member/promote", { ID: `${id}` });
   assert.equal((await promote(first.id)).status, 400);
-  for (const endMs = performance.now() + waitMsMax; ; ) {
+  for (const endMs = performance.now() + waitMsMax; ;) {
     const { status, text } = await promote(added.id);
     if (status === 200) break;
     assert.ok(performance.now() < endMs, text);

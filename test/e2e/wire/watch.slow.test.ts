@@ -382,7 +382,7 @@ test("a stalled watch client blocks no others, uses bounded memory, and later re
 
 /** The server hears of the end of a stream a moment later. */
 async function awaitWatchers(endpoint: string, count: number): Promise<void> {
-  for (const endMs = performance.now() + 30_000; ; ) {
+  for (const endMs = performance.now() + 30_000; ;) {
     const found = await metric(endpoint, "etcd_debugging_mvcc_watcher_total");
     if (found === count) return;
     assert.ok(performance.now() < endMs, `${found} watchers are left, not ${count}`);

@@ -1,6 +1,6 @@
 // Reads the public declarations of the package. TypeScript's type checker resolves inherited
 // members and types such as `Omit` in the same way as a user's editor.
-import { type Node, SyntaxKind } from "typescript/unstable/ast";
+import { type Node, SyntaxKind } from "typescript/ast";
 import {
   type Checker,
   type Project,
@@ -9,7 +9,7 @@ import {
   type Signature as TsSignature,
   type Symbol as TsSymbol,
   type Type,
-} from "typescript/unstable/sync";
+} from "typescript/sync";
 import { type DocComment, hasTag, readDocComment } from "./docComment.ts";
 import { type Export, listExports, withProject } from "./entryPoints.ts";
 import { isExternal, simplify, TypeWriter } from "./typeText.ts";

@@ -1,5 +1,5 @@
 // Parses the doc comment of a declaration.
-import type { Node } from "typescript/unstable/ast";
+import type { Node } from "typescript/ast";
 
 export interface DocComment {
   /** The text before the first tag, which is empty if there is none. */

@@ -1,7 +1,7 @@
 // Finds the entry points of the package and their exports, with TypeScript's type checker.
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { API, type Project, SymbolFlags, type Symbol as TsSymbol } from "typescript/unstable/sync";
+import { API, type Project, SymbolFlags, type Symbol as TsSymbol } from "typescript/sync";
 import { projectRoot } from "../../support/paths.ts";
 
 export interface Export {
@@ -15,7 +15,7 @@ export function withProject<T>(use: (project: Project) => T): T {
   const api = new API({ cwd: projectRoot });
   try {
     const config = join(projectRoot, "tsconfig.json");
-    const project = api.updateSnapshot({ openProjects: [config] }).getProject(config);
+    const project = api.createSnapshot({ openProjects: [config] }).getConfiguredProject(config);
     if (project === undefined) throw new Error(`cannot open ${config}`);
     return use(project);
   } finally {

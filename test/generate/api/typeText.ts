@@ -1,12 +1,12 @@
 // Writes a type as its declaration does, but only with names that a reader can look up.
-import type { Node } from "typescript/unstable/ast";
+import type { Node } from "typescript/ast";
 import {
   type Checker,
   NodeBuilderFlags,
   SymbolFlags,
   type Symbol as TsSymbol,
   type Type,
-} from "typescript/unstable/sync";
+} from "typescript/sync";
 
 /** Types that only guide the compiler's inference, with what they mean to a caller. */
 const simplifications: readonly (readonly [RegExp, string])[] = [

@@ -6,8 +6,6 @@ import { projectRoot } from "../../support/paths.ts";
 export const repetitions = 5;
 
 export interface Measurement {
-  /** The major version of Node with which the figures are published. */
-  readonly node: number;
   /** The variable that names the folder with `etcd`. Default: `QUORLET_ETCD_3_7`. */
   readonly etcdVariable?: string;
   /** The arguments of `quorlet bench`. */
@@ -36,39 +34,32 @@ export const gatewayFaults = [
 ] as const;
 
 export const measurements = {
-  layers: { node: 26, commands: ["layers --rounds 1"] },
-  headline: { node: 26, commands: [headline] },
-  start: { node: 26, commands: [`${headline} --only cost`] },
+  layers: { commands: ["layers --rounds 1"] },
+  headline: { commands: [headline] },
+  start: { commands: [`${headline} --only cost`] },
   "headline-etcd-3.5": {
-    node: 26,
     etcdVariable: "QUORLET_ETCD",
     commands: [headline],
   },
   curve: {
-    node: 26,
     commands: ["put --clients 1,10,100,1000 --peer etcd --rounds 1 --warmup-time 3s --duration 2s"],
   },
-  "go-client": { node: 26, commands: goCommands },
-  "go-client-node20": { node: 20, commands: goCommands },
-  "go-client-warm": { node: 26, commands: warmGoCommands },
-  "go-client-warm-node20": { node: 20, commands: warmGoCommands },
-  "slow-disk": { node: 26, commands: [`${firstPuts} --sync-delay 10ms`] },
-  "small-cpu": { node: 26, commands: [`${firstPuts} --cpu-limit 0.25`] },
+  "go-client": { commands: goCommands },
+  "go-client-warm": { commands: warmGoCommands },
+  "slow-disk": { commands: [`${firstPuts} --sync-delay 10ms`] },
+  "small-cpu": { commands: [`${firstPuts} --cpu-limit 0.25`] },
   failover: {
-    node: 26,
     commands: ["failover leader-killed leader-unreachable --peer etcd --repetitions 1"],
   },
   "one-address": {
-    node: 26,
     commands: [`failover ${gatewayFaults.join(" ")} --peer etcd --repetitions 1`],
   },
   maintenance: {
-    node: 26,
     commands: [
       "scale-restart --maintenance --shuffled --keys 25000 --value-bytes 1024 --settle 500 --peer etcd",
     ],
   },
-  tunnel: { node: 26, commands: ["tunnel --rounds 1 --ms 2000"] },
+  tunnel: { commands: ["tunnel --rounds 1 --ms 2000"] },
 } satisfies Record<string, Measurement>;
 
 export type MeasurementName = keyof typeof measurements;

@@ -7,7 +7,7 @@ import { computeRatio, figures } from "../../../bench/pairs.ts";
 import { computeSpread } from "../../../bench/ratio.ts";
 import type { BenchResult } from "../../../bench/result.ts";
 import { groupsOf, table } from "../markdown.ts";
-import { gatewayFaults, type MeasurementName, measurements, resultPath } from "./measurements.ts";
+import { gatewayFaults, type MeasurementName, resultPath } from "./measurements.ts";
 
 type Runs = readonly BenchResult[];
 type Figure = (run: BenchResult) => number | undefined;
@@ -139,30 +139,22 @@ function idleTable(): string {
   });
 }
 
-const goClientMeasurements = [
-  { newCluster: "go-client", warmCluster: "go-client-warm" },
-  { newCluster: "go-client-node20", warmCluster: "go-client-warm-node20" },
-] as const;
-
 /** Returns a table with each column twice: for a new cluster, and for a warm one. */
 function tabulateGoClient(columns: Columns): string {
   const formatCells = (runs: Runs): readonly string[] =>
     Object.values(columns).map((formatCell) => (runs.length > 0 ? formatCell(runs) : notMeasured));
 
   const rows: string[][] = [];
-  for (const { newCluster, warmCluster } of goClientMeasurements) {
-    const warm = hasResults(warmCluster) ? read(warmCluster) : [];
-    for (const [clients, newRuns] of groupsOf(read(newCluster), (run) => `${run.clients}`)) {
-      const warmRuns = warm.filter((run) => `${run.clients}` === clients);
-      const node = `${measurements[newCluster].node}`;
-      rows.push([clients, node, ...formatCells(newRuns), ...formatCells(warmRuns)]);
-    }
+  const warm = read("go-client-warm");
+  for (const [clients, newRuns] of groupsOf(read("go-client"), (run) => `${run.clients}`)) {
+    const warmRuns = warm.filter((run) => `${run.clients}` === clients);
+    rows.push([clients, ...formatCells(newRuns), ...formatCells(warmRuns)]);
   }
 
   const headings = ["New", "Warm"].flatMap((state) =>
     Object.keys(columns).map((name) => `${state} cluster: ${name}`),
   );
-  return table(["Writers", "Node", ...headings], rows);
+  return table(["Writers", ...headings], rows);
 }
 
 function goClientSummaryTable(): string {

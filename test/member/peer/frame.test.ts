@@ -1,7 +1,7 @@
 // Frames: what goes in comes out, and nothing hostile gets past the checks.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { pack, Unpackr } from "msgpackr/pack";
 import { LogIndex, MemberId, Term } from "../../../src/base/brand.ts";
 import {
@@ -93,8 +93,8 @@ function frameOf(messages: readonly Message[], limits?: FrameLimits): Uint8Array
   return writer.finish();
 }
 
-test("all message kinds round-trip through a frame, in order", () => {
-  fc.assert(
+test("all message kinds round-trip through a frame, in order", async () => {
+  await fc.assert(
     fc.property(fc.array(anyMessage, { maxLength: 6 }), (messages) => {
       const decoded = decodeFrame({ from, to, bytes: frameOf(messages) });
       assert.deepEqual(plain(decoded), plain({ kind: "messages", messages }));
@@ -111,9 +111,9 @@ function plain(value: unknown): unknown {
   return Object.fromEntries(Object.entries(value).map(([name, field]) => [name, plain(field)]));
 }
 
-test("decoding a damaged frame never throws or returns more data than the frame contains", () => {
+test("decoding a damaged frame never throws or returns more data than the frame contains", async () => {
   const change = fc.record({ at: fc.nat(), byte: fc.nat(255) });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(anyMessage, { maxLength: 4 }),
       fc.array(change, { minLength: 1, maxLength: 4 }),

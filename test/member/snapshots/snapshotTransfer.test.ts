@@ -113,7 +113,7 @@ function worldWith(
       }
     },
     settle: () => {
-      for (let isBusy = true; isBusy; ) {
+      for (let isBusy = true; isBusy;) {
         isBusy = sender.turn() && !world.isBulkFull;
         world.receiver?.turn();
         isBusy ||= toPeer.length + toLeader.length + deferred.length > 0;
@@ -220,7 +220,7 @@ test("the sender limits frames and rows per turn, and unacknowledged frames to a
 
   let sent = 0;
   for (let turn = 0; turn < 100; turn++) {
-    const before = world.toPeer.length;
+    const before: number = world.toPeer.length;
     world.sender.turn();
     assert.ok(world.toPeer.length - before <= framesPerTurnMax);
     sent = world.toPeer.length;

@@ -40,7 +40,7 @@ class Fixture {
   }
 
   run(minutes: number): void {
-    for (const end = this.#minute + minutes; this.#minute < end; ) {
+    for (const end = this.#minute + minutes; this.#minute < end;) {
       this.#minute++;
       this.#compactor.tick();
     }

@@ -1,7 +1,7 @@
 // Batches of calls and responses are plain msgpack; anything else is rejected.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { pack, unpackMultiple } from "msgpackr";
 import type { StatusCode } from "../../../src/base/errors.ts";
 import {
@@ -167,7 +167,7 @@ test("a malformed batch is rejected without reading past its end or allocating i
   }
 });
 
-test("the batch readers tolerate random bytes", () => {
+test("the batch readers tolerate random bytes", async () => {
   const check = (bytes: Uint8Array): void => {
     for (const read of [readCalls, readResponses]) {
       const { seen, visitor } = recorder();
@@ -175,14 +175,14 @@ test("the batch readers tolerate random bytes", () => {
       assert.ok(seen.length <= bytes.length);
     }
   };
-  fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), check), { numRuns: 500 });
+  await fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), check), { numRuns: 500 });
 
   const record = fc.tuple(
     fc.integer({ min: 0x91, max: 0x96 }),
     fc.integer({ min: 0, max: 20 }),
     fc.uint8Array(),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(record), (records) =>
       check(Buffer.concat(records.map(([head, kind, rest]) => Buffer.from([head, kind, ...rest])))),
     ),

@@ -94,7 +94,7 @@ test("streams share the connection's window in round-robin order", async (t) => 
   peer.call(1, "/test.T/Big", "200000");
   peer.call(3, "/test.T/Big", "200000");
   const sent = new Map<number, number>();
-  for (let total = 0; total < 65_535; ) {
+  for (let total = 0; total < 65_535;) {
     const { streamId, payload } = await peer.next(({ type }) => type === data, "DATA");
     sent.set(streamId, (sent.get(streamId) ?? 0) + payload.length);
     total += payload.length;
@@ -110,7 +110,7 @@ test("a small response does not overtake a large one that waits for the connecti
   const { port } = await openListener(t);
   const peer = await RawPeer.start(port, [initialWindow(mib)]);
   peer.call(1, "/test.T/Big", "200000");
-  for (let total = 0; total < 65_535; ) {
+  for (let total = 0; total < 65_535;) {
     total += (await peer.next(({ type }) => type === data, "DATA")).payload.length;
   }
 
@@ -174,7 +174,7 @@ test("a 2 MiB request is granted window automatically, and the windows are resto
 async function sendWithin(peer: RawPeer, id: number, message: Buffer): Promise<void> {
   peer.headers(id, grpcHeaders("/test.T/Echo"));
   let streamWindow = 65_535;
-  for (let at = 0; at < message.length; ) {
+  for (let at = 0; at < message.length;) {
     const length = Math.min(16_384, message.length - at, streamWindow, peer.connectionWindow);
     if (length > 0) {
       const ended = at + length === message.length;
@@ -213,7 +213,7 @@ test("large requests above the window lending limit wait in turn, and all arrive
   };
 
   pour();
-  for (let done = 0; done < 10; ) {
+  for (let done = 0; done < 10;) {
     const { type, streamId, flags, payload } = await peer.next(() => true, "progress");
     const stream = streams.get(streamId);
     if (type === windowUpdate && stream !== undefined) stream.window += payload.readUInt32BE(0);

@@ -1,7 +1,7 @@
 // Cutting bytes into frames, and the encoder of responses.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ByteQueue } from "../../../src/protocol/http2/byteQueue.ts";
 import { framePayloadBytesMax, Http2FrameReader } from "../../../src/protocol/http2/frames.ts";
 import { HpackDecoder } from "../../../src/protocol/http2/hpack.ts";
@@ -48,12 +48,12 @@ function readAll(chunks: readonly Buffer[]): Chunk[] {
   return pieces;
 }
 
-test("frames are reassembled wherever the input is split", () => {
+test("frames are reassembled wherever the input is split", async () => {
   const chunk = fc
     .tuple(fc.nat(12), fc.nat(0x7fff_ffff), fc.uint8Array({ maxLength: 40 }))
     .map(([type, streamId, bytes]): Chunk => ({ type, streamId, payload: Buffer.from(bytes) }));
 
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(chunk, { maxLength: 8 }),
       fc.array(fc.nat(30), { maxLength: 60 }),
@@ -83,14 +83,14 @@ test("a frame of the maximum size is reassembled from single bytes", () => {
   assert.deepEqual(readAll(chunks), [{ type: 0, streamId: 1, payload }]);
 });
 
-test("ByteQueue returns its input unchanged at any chunk size", () => {
+test("ByteQueue returns its input unchanged at any chunk size", async () => {
   const short = fc.uint8Array({ maxLength: 600 });
   const long = fc
     .tuple(fc.uint8Array({ minLength: 7 }), fc.integer({ min: 1, max: 3 }), fc.nat(2))
     .map(([pattern, chunks, more]) => Buffer.alloc(chunks * chunkBytes + more - 1, pattern));
   const step = fc.tuple(fc.oneof(short, long), fc.oneof(fc.nat(700), fc.nat(4 * chunkBytes)));
 
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
       const queue = new ByteQueue(new ChunkPool());
       let model = Buffer.alloc(0);

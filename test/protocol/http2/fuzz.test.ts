@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { Duplex } from "node:stream";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Prng } from "../../../src/base/prng.ts";
 import { Connection, type ConnectionHost } from "../../../src/protocol/http2/connection.ts";
 import { connectionPreface, FrameType } from "../../../src/protocol/http2/frames.ts";
@@ -178,14 +178,15 @@ function play(seed: number): { readonly written: number } {
   return { written };
 }
 
-test("a connection that receives random frames responds or closes, and releases its memory", () => {
+test("a connection that receives random frames responds or closes, and releases its memory", async () => {
+  // Biased draws repeat the seeds near the bounds, and then reach less.
+  const seeds = fc.noBias(fc.integer({ min: 0, max: 2 ** 31 }));
   let written = 0;
-  fc.assert(
-    fc.property(fc.integer({ min: 0, max: 2 ** 31 }), (seed) => {
+  await fc.assert(
+    fc.property(seeds, (seed) => {
       written += play(seed).written;
     }),
-    // Biased draws repeat the seeds near the bounds, and then reach less.
-    { numRuns: 400, unbiased: true },
+    { numRuns: 400 },
   );
 
   assert.ok(written > 400_000, `${written} bytes written: hardly anything was reached`);

@@ -1,7 +1,7 @@
 // HPACK against RFC 7541's own examples, an independent encoder, and broken input.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Prng } from "../../../src/base/prng.ts";
 import { ConnectionFault, ErrorCode } from "../../../src/protocol/http2/frames.ts";
 import { HpackDecoder } from "../../../src/protocol/http2/hpack.ts";
@@ -135,7 +135,7 @@ for (const { section, blocks } of examples) {
   });
 }
 
-test("any header list round-trips in any HPACK representation, and the tables agree", () => {
+test("any header list round-trips in any HPACK representation, and the tables agree", async () => {
   const name = fc.stringMatching(/^[a-z][a-z0-9-]{0,12}$/);
   const value = fc.string({
     unit: fc.integer({ min: 0, max: 255 }).map((c) => String.fromCharCode(c)),
@@ -143,7 +143,7 @@ test("any header list round-trips in any HPACK representation, and the tables ag
   });
   const lists = fc.array(fc.array(fc.tuple(name, value), { maxLength: 12 }), { maxLength: 12 });
 
-  fc.assert(
+  await fc.assert(
     fc.property(lists, fc.nat(), (blocks, seed) => {
       const random = new Prng(seed);
       const encoder = new TestEncoder((below) => random.integer(below));
@@ -195,8 +195,8 @@ test("malformed header blocks cause COMPRESSION_ERROR", () => {
   }
 });
 
-test("random bytes either decode or cause a connection error", () => {
-  fc.assert(
+test("random bytes either decode or cause a connection error", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.uint8Array({ maxLength: 80 }), { maxLength: 8 }), (blocks) => {
       const decoder = new HpackDecoder({ listBytesMax });
       for (const block of blocks) {

@@ -1,7 +1,7 @@
 // The table of open streams behaves like a Map, whichever streams outlast the others.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { OpenStreams, recentStreamsMax } from "../../../src/protocol/http2/openStreams.ts";
 
 interface Stream {
@@ -14,8 +14,8 @@ const step = fc.record({
   closed: fc.option(fc.nat()),
 });
 
-test("open streams are found by ID, counted, and listed from the oldest on", () => {
-  fc.assert(
+test("open streams are found by ID, counted, and listed from the oldest on", async () => {
+  await fc.assert(
     fc.property(fc.array(step, { size: "medium" }), (steps) => {
       const streams = new OpenStreams<Stream>();
       const expected = new Map<number, Stream>();

@@ -172,7 +172,7 @@ export class RawPeer {
   /** All frames up to the first HEADERS of a stream, that with it. */
   async upTo(head: number): Promise<readonly ReadFrame[]> {
     const frames: ReadFrame[] = [];
-    for (let isThere = false; !isThere; ) {
+    for (let isThere = false; !isThere;) {
       const frame = await this.next(() => true, `the head of ${head}`);
       frames.push(frame);
       isThere = frame.streamId === head && frame.fields !== undefined;

@@ -118,7 +118,7 @@ test("reads are delayed until clients have received the earlier responses", asyn
   }
 
   let bytes = 0;
-  for (let ended = 0; ended < 19; ) {
+  for (let ended = 0; ended < 19;) {
     const { type, flags, payload, fields } = await peer.next(() => true, "all answers");
     if (type === data) bytes += payload.length;
     if ((flags & Flag.endStream) === 0) continue;
@@ -253,7 +253,7 @@ test("a slow client receives the complete response in frames of bounded size", a
   peer.socket.resume();
 
   const bodies = new Map<number, number>();
-  for (let ended = 0; ended < 10; ) {
+  for (let ended = 0; ended < 10;) {
     const frame = await peer.next(({ type }) => type === data || type === headers, "more");
     if (frame.type === data) {
       bodies.set(frame.streamId, (bodies.get(frame.streamId) ?? 0) + frame.payload.length);

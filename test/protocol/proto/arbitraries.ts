@@ -1,5 +1,5 @@
 // Random KV messages: in our shape, and as the fields that protobufjs takes for the same message.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { LeaseId } from "../../../src/base/brand.ts";
 import type {
   CompactionRequest,

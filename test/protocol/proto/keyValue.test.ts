@@ -1,7 +1,7 @@
 // Rows: their bytes, and their fields read in place.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { LeaseId, noLease } from "../../../src/base/brand.ts";
 import { decodeKeyValue } from "../../../src/protocol/proto/keyValue.ts";
 import {
@@ -18,17 +18,17 @@ import { encodeKeyValue } from "../../support/rows.ts";
 import { pairFields, pairs } from "./arbitraries.ts";
 import { comparable } from "./comparable.ts";
 
-test("a row encodes to the same bytes as protobufjs, and decodes to its key-value", () => {
+test("a row encodes to the same bytes as protobufjs, and decodes to its key-value", async () => {
   const property = fc.property(pairs, (pair) => {
     const row = encodeKeyValue(pair);
     const theirs = Buffer.from(encodeMessage("mvccpb.KeyValue", pairFields(pair)));
     assert.equal(row.toString("hex"), theirs.toString("hex"));
     assert.deepEqual(comparable(decodeKeyValue(row)), comparable(pair));
   });
-  fc.assert(property, { numRuns: 500 });
+  await fc.assert(property, { numRuns: 500 });
 });
 
-test("fields read in place equal the decoded ones", () => {
+test("fields read in place equal the decoded ones", async () => {
   const property = fc.property(pairs, (pair) => {
     // In the middle of other bytes, which must not be read.
     const alone = encodeKeyValue(pair);
@@ -46,10 +46,10 @@ test("fields read in place equal the decoded ones", () => {
     };
     assert.deepEqual(comparable(fields), comparable(pair));
   });
-  fc.assert(property, { numRuns: 500 });
+  await fc.assert(property, { numRuns: 500 });
 });
 
-test("withoutValue keeps every field except the value", () => {
+test("withoutValue keeps every field except the value", async () => {
   const property = fc.property(pairs, (pair) => {
     const row = encodeKeyValue(pair);
     const before = row.toString("hex");
@@ -57,7 +57,7 @@ test("withoutValue keeps every field except the value", () => {
     assert.equal(Buffer.from(withoutValue(row)).toString("hex"), wanted.toString("hex"));
     assert.equal(row.toString("hex"), before, "the row itself stays as it was");
   });
-  fc.assert(property, { numRuns: 500 });
+  await fc.assert(property, { numRuns: 500 });
 });
 
 test("lease ids keep all of their 64 bits", () => {

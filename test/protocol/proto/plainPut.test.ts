@@ -1,7 +1,7 @@
 // The fast path for plain puts agrees with the decoder, or leaves the put to it.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { LeaseId, noLease } from "../../../src/base/brand.ts";
 import { decodePutRequest } from "../../../src/protocol/proto/decodeRequests.ts";
 import { encodePutRequest } from "../../../src/protocol/proto/encodeRequests.ts";
@@ -34,9 +34,9 @@ function readWithin(message: Uint8Array, before: Uint8Array): boolean {
 
 const bytes = (minLength: number, maxLength: number) => fc.uint8Array({ minLength, maxLength });
 
-test("the fast path reads a put with only a key and a value, at any length", () => {
+test("the fast path reads a put with only a key and a value, at any length", async () => {
   const lengths = fc.constantFrom(1, 2, 127, 128, 129, 300, 16_383, 16_384, 20_000);
-  fc.assert(
+  await fc.assert(
     fc.property(lengths, lengths, bytes(0, 9), (keyBytes, valueBytes, before) => {
       const request = {
         ...usual,
@@ -72,9 +72,9 @@ test("the fast path leaves puts with other fields to the decoder", () => {
   }
 });
 
-test("the fast path agrees with the decoder on arbitrary bytes, or declines them", () => {
+test("the fast path agrees with the decoder on arbitrary bytes, or declines them", async () => {
   const chunk = fc.constantFrom("0a", "12", "01", "00", "03", "80", "81", "ff", "6b", "18");
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(chunk, { maxLength: 14 }), bytes(0, 4), (chunks, before) => {
       readWithin(Buffer.from(chunks.join(""), "hex"), before);
     }),

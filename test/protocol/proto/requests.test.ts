@@ -2,7 +2,7 @@
 // src/protocol/proto/definitions/*.proto.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   decodeCompactionRequest,
   decodeDeleteRangeRequest,
@@ -81,16 +81,16 @@ agrees({
 function agrees<T>({ name, requests, fields, encode, decode }: Codec<T>): void {
   const writer = new Writer();
 
-  test(`${name}: encodes to the bytes of protobufjs`, () => {
+  test(`${name}: encodes to the bytes of protobufjs`, async () => {
     const property = fc.property(requests, (request) => {
       const wanted = Buffer.from(encodeMessage(name, fields(request))).toString("hex");
       assert.equal(Buffer.from(encode(writer, request)).toString("hex"), wanted);
     });
-    fc.assert(property, { numRuns: 300 });
+    await fc.assert(property, { numRuns: 300 });
   });
 
-  test(`${name}: decodes the output of protobufjs, with and without unknown fields`, () => {
-    const property = fc.property(requests, fc.infiniteStream(fc.nat(1000)), (request, stream) => {
+  test(`${name}: decodes the output of protobufjs, with and without unknown fields`, async () => {
+    const property = fc.property(requests, fc.iterator(fc.nat(1000)), (request, stream) => {
       const plain = encodeMessage(name, fields(request));
       const pick = (below: number): number => (stream.next().value ?? 0) % below;
       const mixed = withUnknownFields(messageType(name), plain, pick);
@@ -98,10 +98,10 @@ function agrees<T>({ name, requests, fields, encode, decode }: Codec<T>): void {
       assert.deepEqual(comparable(decode(plain)), comparable(request));
       assert.deepEqual(comparable(decode(mixed)), comparable(request));
     });
-    fc.assert(property, { numRuns: 300 });
+    await fc.assert(property, { numRuns: 300 });
   });
 
-  test(`${name}: a truncated message decodes to Malformed or a shorter message, and never throws`, () => {
+  test(`${name}: a truncated message decodes to Malformed or a shorter message, and never throws`, async () => {
     const property = fc.property(requests, (request) => {
       const whole = Buffer.from(encode(writer, request));
       for (let length = 0; length < whole.length; length++) {
@@ -112,15 +112,15 @@ function agrees<T>({ name, requests, fields, encode, decode }: Codec<T>): void {
         assert.ok(decode(Buffer.concat([whole, whole.subarray(0, 1)])) instanceof Malformed);
       }
     });
-    fc.assert(property, { numRuns: 50 });
+    await fc.assert(property, { numRuns: 50 });
   });
 
-  test(`${name}: any bytes decode to a request or to Malformed`, () => {
+  test(`${name}: any bytes decode to a request or to Malformed`, async () => {
     const property = fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
       const decoded = decode(bytes);
       if (decoded instanceof Malformed) assert.notEqual(decoded.reason, "");
     });
-    fc.assert(property, { numRuns: 3000 });
+    await fc.assert(property, { numRuns: 3000 });
   });
 }
 

@@ -1,7 +1,7 @@
 // The hand-written response codecs against protobufjs, and against bytes recorded from etcd 3.5.30.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { noLease } from "../../../src/base/brand.ts";
 import {
   decodeCompactionResponse,
@@ -81,18 +81,18 @@ function agrees<A extends { readonly revision: number }>(codec: Codec<A>): void 
   const { name, responses, encode, decode, op } = codec;
   const writer = new Writer();
 
-  test(`${name}: encodes to the bytes of protobufjs`, () => {
+  test(`${name}: encodes to the bytes of protobufjs`, async () => {
     const property = fc.property(responses, headerIds, (response, ids) => {
       const ours = Buffer.from(encode(writer, responseHeader(ids, response.revision), response));
       const header = headerFields(ids, response.revision);
       const theirs = Buffer.from(encodeMessage(name, { header, ...bodyFields(op(response)) }));
       assert.equal(ours.toString("hex"), theirs.toString("hex"));
     });
-    fc.assert(property, { numRuns: 200 });
+    await fc.assert(property, { numRuns: 200 });
   });
 
-  test(`${name}: round-trips with and without unknown fields`, () => {
-    const stream = fc.infiniteStream(fc.nat(1000));
+  test(`${name}: round-trips with and without unknown fields`, async () => {
+    const stream = fc.iterator(fc.nat(1000));
     const property = fc.property(responses, headerIds, stream, (response, ids, numbers) => {
       const plain = Buffer.from(encode(writer, responseHeader(ids, response.revision), response));
       const header: ResponseHeader = { ...ids, revision: response.revision };
@@ -106,7 +106,7 @@ function agrees<A extends { readonly revision: number }>(codec: Codec<A>): void 
       );
       assert.ok(decode(plain.subarray(0, -1)) instanceof Malformed, "a cut answer is malformed");
     });
-    fc.assert(property, { numRuns: 200 });
+    await fc.assert(property, { numRuns: 200 });
   });
 }
 

@@ -1,7 +1,7 @@
 // The Watch codecs against protobufjs, and against bytes written down by hand.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { LeaseId } from "../../../src/base/brand.ts";
 import { encodeHeaderIds } from "../../../src/protocol/proto/encodeResponses.ts";
 import { Malformed } from "../../../src/protocol/proto/reader.ts";
@@ -34,8 +34,8 @@ const createArb = fc.record({
   fragment: fc.boolean(),
 });
 
-test("watch requests round-trip through protobufjs in both directions", () => {
-  fc.assert(
+test("watch requests round-trip through protobufjs in both directions", async () => {
+  await fc.assert(
     fc.property(createArb, (fields) => {
       const create: WatchCreateRequest = { ...fields, watchId: idOf(fields.watchId) };
       const wire = encodeMessage("WatchRequest", {

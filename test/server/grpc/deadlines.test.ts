@@ -1,7 +1,7 @@
 // The timing wheel against a plain list, and the header that arms it.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   type Deadline,
   DeadlineWheel,
@@ -11,7 +11,7 @@ import { ManualTimers } from "../../protocol/http2/manualTimers.ts";
 
 const tickMs = 4;
 
-test("every deadline fires once, at its time or up to a tick later, unless removed", () => {
+test("every deadline fires once, at its time or up to a tick later, unless removed", async () => {
   const delay = fc.oneof(fc.nat(50), fc.nat(3000), fc.nat(400_000), fc.nat(2_000_000));
   const step = fc.oneof(
     fc.record({ kind: fc.constant("add" as const), ms: delay }),
@@ -19,7 +19,7 @@ test("every deadline fires once, at its time or up to a tick later, unless remov
     fc.record({ kind: fc.constant("advance" as const), ms: fc.oneof(fc.nat(30), fc.nat(500_000)) }),
   );
 
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const timers = new ManualTimers();
       const wheel = new DeadlineWheel(timers);

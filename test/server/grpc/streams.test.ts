@@ -99,7 +99,7 @@ test("a long-running stream exhausts neither its flow-control window nor its buf
   let window = 65_535;
   let responded = 0;
 
-  for (let at = 0; at < bytes.length || responded < bytes.length; ) {
+  for (let at = 0; at < bytes.length || responded < bytes.length;) {
     const length = Math.min(9000, bytes.length - at, window, peer.connectionWindow);
     if (length > 0) {
       peer.data(1, bytes.subarray(at, at + length));

@@ -204,7 +204,7 @@ class SlowReply implements HttpReply {
 
 test("a response respects backpressure, and a stalled client is disconnected", async () => {
   const stallMsMax = defaultHttpLimits.responseStallMsMax;
-  const turn = (): Promise<void> => new Promise(setImmediate);
+  const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
   for (const isUnresponsive of [false, true]) {
     const timers = new ManualTimers();

@@ -144,7 +144,7 @@ test("each frame from the caller has its own mask", async (t) => {
   const chunks: Buffer[] = [];
   const tap = createTcpServer((socket) => {
     const back = connect({ host, port: Number(port) }).on("error", () => {});
-    socket.on("data", (chunk) => chunks.push(chunk)).on("error", () => {});
+    socket.on("data", (chunk: Buffer) => chunks.push(chunk)).on("error", () => {});
     socket.pipe(back).pipe(socket);
   }).listen(0, "127.0.0.1");
   t.after(() => tap.close());
@@ -154,7 +154,7 @@ test("each frame from the caller has its own mask", async (t) => {
 
   const bytes = Buffer.concat(chunks);
   const masks: number[] = [];
-  for (let at = bytes.indexOf("\r\n\r\n") + 4; at < bytes.length; ) {
+  for (let at = bytes.indexOf("\r\n\r\n") + 4; at < bytes.length;) {
     const short = bytes.readUInt8(at + 1) - 0x80;
     const length = short === 126 ? bytes.readUInt16BE(at + 2) : short;
     const head = short === 126 ? 4 : 2;

@@ -61,7 +61,7 @@ export async function bundleMutant(
     outfile,
     bundle: true,
     platform: "node",
-    target: "node20",
+    target: "node26",
     plugins: [plugin],
     logLevel: "silent",
   });

@@ -72,7 +72,7 @@ export function* followAdvice(operator: Operator, random: Prng): Steps {
 
 /** Waits until no state has changed for `settleTimeouts`. */
 export function* settled(operator: Operator): Steps<readonly Observation[]> {
-  for (let before = ""; ; ) {
+  for (let before = ""; ;) {
     const observations = yield* operator.until(allHosts, () => true);
     const states = observations.map(({ state }) => state).join();
     if (states === before) return observations;

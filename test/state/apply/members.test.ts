@@ -2,7 +2,7 @@
 // forgotten.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { LogIndex, MemberId, Term } from "../../../src/base/brand.ts";
 import { type Entry, EntryKind, type Membership } from "../../../src/raft/types.ts";
 import { Applier } from "../../../src/state/apply/applier.ts";
@@ -192,7 +192,7 @@ const anyMember: fc.Arbitrary<MemberAttributes> = fc.record(
   plain,
 );
 
-test("member records round-trip, and malformed ones are rejected", () => {
+test("member records round-trip, and malformed ones are rejected", async () => {
   const change = fc.record(
     {
       origin: fc.option(
@@ -211,7 +211,7 @@ test("member records round-trip, and malformed ones are rejected", () => {
     plain,
   );
 
-  fc.assert(
+  await fc.assert(
     fc.property(change, fc.nat(), (context, cut) => {
       const bytes = encodeContext(context);
       assert.deepEqual(decodeContext(bytes), context);
@@ -220,7 +220,7 @@ test("member records round-trip, and malformed ones are rejected", () => {
     }),
   );
 
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
       const decoded = decodeAttributes(bytes);
       if (decoded !== undefined) {

@@ -1,7 +1,7 @@
 // Random commands, reads, batches, sweeps and crashes against the naive model.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { EtcdError } from "../../../src/base/errors.ts";
 import type {
   Compare,
@@ -137,8 +137,8 @@ const act: fc.Arbitrary<Act> = fc.oneof(
   },
 );
 
-test("the applier returns the same results as the model for random commands", () => {
-  fc.assert(
+test("the applier returns the same results as the model for random commands", async () => {
+  await fc.assert(
     fc.property(
       fc.array(act, { maxLength: 80, size: "max" }),
       fc.constantFrom(0, 300, 1e6),

@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { errCanceled, errKeyNotFound } from "../../../src/base/errors.ts";
 import {
   type CompareResults,
@@ -93,7 +93,7 @@ function perform(machine: Machine, what: Command | "compact" | "flush" | "restar
   }
 }
 
-test("precomputed compare results never change the result of a txn", () => {
+test("precomputed compare results never change the result of a txn", async () => {
   const acts = fc.array(act, { maxLength: 8 });
   const property = fc.property(txn, acts, acts, (request, during, after) => {
     const longDeletes = { keysMin: 2, keysPerStep: 2, batchRowsMax: 3 };
@@ -116,7 +116,7 @@ test("precomputed compare results never change the result of a txn", () => {
     }
   });
 
-  fc.assert(property, { numRuns: scaled(300), ...(seed && { seed: Number(seed) }) });
+  await fc.assert(property, { numRuns: scaled(300), ...(seed && { seed: Number(seed) }) });
 });
 
 const allOnes = compareOf("k", {

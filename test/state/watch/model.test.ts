@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Want } from "../../../src/state/watch/flags.ts";
 import type { WatcherId, WatchStream } from "../../../src/state/watch/stream.ts";
 import { type SentEvent, type Step, spec, type TestSink, WatchHarness } from "./support.ts";
@@ -313,8 +313,8 @@ class Model {
 const bare = ({ kind, key, value, revision }: SentEvent): string =>
   `${revision} ${kind} ${key} ${value}`;
 
-test("every watcher receives all its events once and in order, or a compaction error", () => {
-  fc.assert(
+test("every watcher receives all its events once and in order, or a compaction error", async () => {
+  await fc.assert(
     fc.property(fc.array(actArb, { minLength: 10, maxLength: 120 }), (acts) => {
       const model = new Model();
       for (const act of acts) model.run(act);

@@ -1,7 +1,7 @@
 // Files that the builder makes, read back by a reader of its own.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { AssertionFailure } from "../../../src/base/assert.ts";
 import { DbFileWriter, headPages } from "../../../src/storage/bolt/dbFile.ts";
 import { pageBytes } from "../../../src/storage/bolt/page.ts";
@@ -76,7 +76,7 @@ test("buckets can be written in any order, and in numbers that need a multi-leve
   assertHolds(fileOf({}), {});
 });
 
-test("random rows round-trip through a bolt file", () => {
+test("random rows round-trip through a bolt file", async () => {
   const bytes = fc.oneof(
     { weight: 8, arbitrary: fc.integer({ min: 0, max: 300 }) },
     { weight: 1, arbitrary: fc.integer({ min: 3_900, max: 4_200 }) },
@@ -94,7 +94,7 @@ test("random rows round-trip through a bolt file", () => {
     });
   const file = fc.record({ alarm: bucket, key: bucket, lease: bucket });
 
-  fc.assert(
+  await fc.assert(
     fc.property(file, (buckets) => assertHolds(fileOf(buckets), buckets)),
     { seed, numRuns: 60 },
   );

@@ -288,7 +288,7 @@ onEach("a pin can be read while batches change its unread rows", async (engine) 
   const pin = engine.pin();
 
   const seen: string[] = [];
-  for (let more = true; more; ) {
+  for (let more = true; more;) {
     let left = 90;
     more = pin.next(({ key, value }) => {
       seen.push(`${text(key)}=${text(value)}`);

@@ -1,4 +1,4 @@
-// Lets a worker run TypeScript: Node 20 takes no loader for its first file.
+// Lets a worker run TypeScript with the same loader as the tests.
 import { register } from "tsx/esm/api";
 
 register();

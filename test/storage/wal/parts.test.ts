@@ -1,7 +1,7 @@
 // Storage utilities: checksums, the sync mode, the entry index and recent entries.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { crc32c, joinedCrc32c } from "../../../src/base/crc.ts";
 import { EntryIndex } from "../../../src/storage/wal/entryIndex.ts";
 import { useNativeCrc } from "../../../src/storage/wal/nativeCrc.ts";
@@ -24,14 +24,14 @@ test("crc32c gives the published values", () => {
   for (const { bytes, want } of rows) assert.equal(crc32c(bytes), want);
 });
 
-test("table-based and native crc32c agree, in one call and incrementally", () => {
-  assertChecksums();
+test("table-based and native crc32c agree, in one call and incrementally", async () => {
+  await assertChecksums();
   useNativeCrc();
-  assertChecksums();
+  await assertChecksums();
 });
 
-function assertChecksums(): void {
-  fc.assert(
+async function assertChecksums(): Promise<void> {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 700 }), fc.nat(), fc.nat(), (bytes, a, b) => {
       const [from, to] = [a % (bytes.length + 1), b % (bytes.length + 1)].sort((x, y) => x - y);
       assert.ok(from !== undefined && to !== undefined);
@@ -111,7 +111,7 @@ test("SyncMode returns to inline syncs after several fast probes, but not after 
   );
 });
 
-test("EntryIndex agrees with a plain list", () => {
+test("EntryIndex agrees with a plain list", async () => {
   const steps = fc.array(
     fc.oneof(
       fc.record({ push: fc.integer({ min: 1, max: 900 }), term: fc.integer({ min: 0, max: 3 }) }),
@@ -121,7 +121,7 @@ test("EntryIndex agrees with a plain list", () => {
     { maxLength: 40 },
   );
 
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (list) => {
       const index = new EntryIndex();
       const model: { term: number; sequence: number; offset: number }[] = [];

@@ -2,7 +2,7 @@
 // is always what the log was after one of its saves.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { LogIndex } from "../../../src/base/brand.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { FaultyDisk, sector } from "../../../src/simulator/storage/faultyDisk.ts";
@@ -185,8 +185,8 @@ class Run {
 }
 
 for (const sync of ["inline", "pooled"] as const) {
-  test(`a crash never loses what was acknowledged: ${sync}`, () => {
-    fc.assert(
+  test(`a crash never loses what was acknowledged: ${sync}`, async () => {
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 1, maxLength: 60 }), (steps) => {
         const run = new Run(sync);
         for (const next of steps) run.take(next);

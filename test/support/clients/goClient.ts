@@ -19,7 +19,7 @@ export const noGo = built === undefined && noGoCompilerReason();
 export function noGoCompilerReason(): string | false {
   const env = { ...process.env, GOPROXY: "off" };
   const { status } = spawnSync("go", ["list", "-deps"], { cwd: moduleDir, env, stdio: "ignore" });
-  return status !== 0 && `no Go 1.26 with etcd's client (go mod download -C ${modulePath})`;
+  return status !== 0 && `no Go 1.27 with etcd's client (go mod download -C ${modulePath})`;
 }
 
 /** The first time takes most of a minute of CPU; Go keeps the parts. @returns the command. */

@@ -43,7 +43,7 @@ export async function runTestProcess(
     startMs = performance.now();
   };
 
-  // The option `timeout` would not do: since Node 24, it applies inside the process, to each test.
+  // The option `timeout` would not do: it applies inside the process, to each test.
   const abort = new AbortController();
   const limitSec = timeoutMs / 1_000;
   const timer = setTimeout(() => abort.abort(new Error(`killed after ${limitSec} s`)), timeoutMs);

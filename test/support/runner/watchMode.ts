@@ -31,7 +31,7 @@ export async function repeatOnChange(steps: readonly (readonly string[])[]): Pro
 }
 
 /**
- * Watches each directory. On Linux, the `recursive` option of Node 20 loses a file once an editor
+ * Watches each directory. On Linux, the `recursive` option can lose a file once an editor
  * has replaced it.
  */
 function nextChange(signal: AbortSignal): Promise<string> {

@@ -440,7 +440,7 @@ export class KeyTable {
   #splitNext(): void {
     let low = noKey;
     let high = noKey;
-    for (let slot = this.#headOf(this.#splitBucketCount); slot !== noKey; ) {
+    for (let slot = this.#headOf(this.#splitBucketCount); slot !== noKey;) {
       const page = this.#int32Pages[slot >>> pageBits] ?? noWords;
       const at = words * (slot & pageMask);
       const next = page[at + Word.next] ?? noKey;

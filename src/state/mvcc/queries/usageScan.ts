@@ -56,7 +56,7 @@ export class UsageScan {
     const release = this.#state.holds.hold(this.#compacted);
     try {
       for (const { from, to } of ranges) {
-        for (let next: Uint8Array | undefined = from; next !== undefined; ) {
+        for (let next: Uint8Array | undefined = from; next !== undefined;) {
           yield;
           next = this.#listRows({ from: next, to });
           if (this.#batch.count >= batchRows) yield* this.#countBatch();

@@ -48,7 +48,7 @@ function changesOf(
 /** The events of one revision by key; the order of revisions stays as it was. */
 function inOrder(events: readonly WatchedEvent[]): readonly WatchedEvent[] {
   const sorted: WatchedEvent[] = [];
-  for (let from = 0; from < events.length; ) {
+  for (let from = 0; from < events.length;) {
     const revision = events[from]?.revision;
     const next = events.findIndex((event, i) => i > from && event.revision !== revision);
     const to = next < 0 ? events.length : next;

@@ -20,7 +20,7 @@ has its own containers or namespace, and deletes them afterwards.
   --start-node COMMAND       starts that node again
   --slowest-ms N             the limit for a request during planned work (500)
 
-The Kubernetes tests need kubectl, Helm 4, and Go 1.26 or later.`;
+The Kubernetes tests need kubectl, Helm 4, and Go 1.27 or later.`;
 
 const testNames = ["image", "compose", "compose-plain", "restarts", "upgrade", "chart"];
 

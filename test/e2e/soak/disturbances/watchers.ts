@@ -125,7 +125,7 @@ export const watchers: readonly Disturbance[] = [
           encodeWatch({ key: Buffer.from(`/batch/${client}/`.padEnd(200, "x")) }),
         );
         const counterAt = request.indexOf("xxxxxx");
-        for (let sent = 0; sent < countMax && !isRejected; ) {
+        for (let sent = 0; sent < countMax && !isRejected;) {
           for (let i = 0; i < batch; i++) {
             request.write(`${100_000 + sent++}`, counterAt);
             stream.send(request);

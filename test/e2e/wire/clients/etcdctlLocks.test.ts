@@ -72,7 +72,7 @@ class WaitQueue {
   async awaitWaiters(count: number): Promise<void> {
     const range = { key: Buffer.from(`${this.#name}/`), range_end: Buffer.from(`${this.#name}0`) };
     const message = encodeMessage("RangeRequest", { ...range, count_only: true });
-    for (const endMs = performance.now() + lineMsMax; ; ) {
+    for (const endMs = performance.now() + lineMsMax; ;) {
       const response = await this.#wire.call("/etcdserverpb.KV/Range", message);
       assert.ok(response.kind === "ok", JSON.stringify(response));
       const found = Number(decodeMessage("RangeResponse", response.message).count ?? 0);

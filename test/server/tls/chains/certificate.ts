@@ -1,11 +1,5 @@
 // Encodes certificates byte by byte, so that tests can make those that no library would issue.
-import {
-  constants,
-  generateKeyPairSync,
-  type KeyPairKeyObjectResult,
-  sign,
-  X509Certificate,
-} from "node:crypto";
+import { constants, generateKeyPairSync, type KeyObject, sign, X509Certificate } from "node:crypto";
 
 export function der(tag: number, ...parts: readonly (Buffer | string)[]): Buffer {
   const content = Buffer.concat(parts.map((part) => Buffer.from(part)));
@@ -43,8 +37,12 @@ export const netscapeType = (bits: string, isCritical = false): Buffer =>
 export const serverAuth = "2b06010505070301";
 export const clientAuth = "2b06010505070302";
 
-export const newKey = (namedCurve = "P-256"): KeyPairKeyObjectResult =>
-  generateKeyPairSync("ec", { namedCurve });
+interface KeyPair {
+  readonly publicKey: KeyObject;
+  readonly privateKey: KeyObject;
+}
+
+export const newKey = (namedCurve = "P-256"): KeyPair => generateKeyPairSync("ec", { namedCurve });
 
 export interface Draft {
   version: number;
@@ -54,8 +52,8 @@ export interface Draft {
   issuer: Buffer;
   /** Days from now. */
   validity: readonly [from: number, to: number];
-  key: KeyPairKeyObjectResult;
-  signer: KeyPairKeyObjectResult;
+  key: KeyPair;
+  signer: KeyPair;
   hash: "sha1" | "sha224" | "sha256" | "sha384";
   /** If set, an RSA signer uses RSA-PSS, with a salt of this length. */
   saltBytes?: number;

@@ -1,6 +1,7 @@
 // TLS handshakes in memory, in which one side presents a chain and the other verifies it.
-import { Duplex, PassThrough } from "node:stream";
+import { type Duplex, PassThrough } from "node:stream";
 import { createServer, type TLSSocket, type TlsOptions } from "node:tls";
+import { joinStreams } from "../../../../src/net/joinStreams.ts";
 import { type OutgoingTls, secureStream } from "../../../../src/net/secureStream.ts";
 import { asAnchors } from "../../../../src/server/tls/issuers.ts";
 import { buildChain, type Chain } from "./chain.ts";
@@ -18,8 +19,8 @@ export async function withServer<T>(
   use: (stream: Duplex, accepted: Promise<TLSSocket>) => Promise<T>,
 ): Promise<T> {
   const [up, down] = [new PassThrough(), new PassThrough()];
-  const clientEnd = Duplex.from({ readable: down, writable: up }).on("error", () => {});
-  const serverEnd = Duplex.from({ readable: up, writable: down }).on("error", () => {});
+  const clientEnd = joinStreams({ readable: down, writable: up }).on("error", () => {});
+  const serverEnd = joinStreams({ readable: up, writable: down }).on("error", () => {});
   const server = createServer(options);
   const accepted = new Promise<TLSSocket>((resolve, reject) => {
     server.on("secureConnection", (socket) => resolve(socket.on("error", () => {})));

@@ -1,7 +1,7 @@
 // The ordered map of keys: points, ranges, counts, removal.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { spanOf } from "../../../../src/base/bytes.ts";
 import { Prng } from "../../../../src/base/prng.ts";
 import type { SlotList } from "../../../../src/state/mvcc/deletedKeys.ts";
@@ -75,7 +75,7 @@ test("the index matches a sorted list under puts, deletes and removals", () => {
   }
 });
 
-test("keys that are prefixes of each other stay in order while chunks split and merge", () => {
+test("keys that are prefixes of each other stay in order while chunks split and merge", async () => {
   const tail = fc.string({
     unit: fc.constantFrom("\0", "a", "b", "\xff"),
     minLength: 1,
@@ -105,7 +105,7 @@ test("keys that are prefixes of each other stay in order while chunks split and 
     assert.deepEqual(keysIn(index, "", undefined), [...expected].sort());
   });
 
-  fc.assert(property, { numRuns: 300 });
+  await fc.assert(property, { numRuns: 300 });
 });
 
 /** Keys of many lengths, some of which begin others; a few are too long for a shared slab. */
@@ -189,14 +189,14 @@ test("an index iteration stops when the visitor requests it", () => {
   assert.equal(visits, 3);
 });
 
-test("sortByKey produces the same order as a comparison sort", () => {
+test("sortByKey produces the same order as a comparison sort", async () => {
   const text = fc.string({
     unit: fc.constantFrom("\0", "a", "b", "\x7f", "\xff"),
     minLength: 1,
     maxLength: 12,
   });
 
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.uniqueArray(text, { minLength: 100, maxLength: 500 }),
       fc.string(),
@@ -223,7 +223,7 @@ test("sortByKey sorts large groups with long prefixes", () => {
   assert.deepEqual(sorted(keys), keys.toSorted());
 });
 
-test("sortByKey sorts nearly sorted keys with some runs out of order", () => {
+test("sortByKey sorts nearly sorted keys with some runs out of order", async () => {
   const moves = fc.array(fc.tuple(fc.nat(2_000), fc.nat(300), fc.nat(2_000)), { maxLength: 12 });
   const ascending = Array.from({ length: 2_000 }, (_, i) => `k${i}`).sort();
 
@@ -232,7 +232,7 @@ test("sortByKey sorts nearly sorted keys with some runs out of order", () => {
     for (const [from, count, to] of some) keys.splice(to, 0, ...keys.splice(from, count));
     assert.deepEqual(sorted(keys), ascending);
   });
-  fc.assert(sorts, { numRuns: 40 });
+  await fc.assert(sorts, { numRuns: 40 });
 });
 
 function sorted(keys: readonly string[]): string[] {

@@ -1,7 +1,7 @@
 // The generations of one key, row by row.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { spanOf } from "../../../../src/base/bytes.ts";
 import { Index } from "../../../../src/state/mvcc/index/index.ts";
 import { bytes, restoredSlot } from "../support.ts";
@@ -179,9 +179,9 @@ test("the index rebuilt from rows at boot equals the original", () => {
   assert.deepEqual(orphan.compact(8), { drops: "7.0", gone: true });
 });
 
-test("a random history compacted at any revision matches a list of all states", () => {
+test("a random history compacted at any revision matches a list of all states", async () => {
   const steps = fc.array(fc.tuple(fc.boolean(), fc.boolean()), { minLength: 1, maxLength: 40 });
-  fc.assert(
+  await fc.assert(
     fc.property(steps, fc.array(fc.nat(45), { maxLength: 4 }), (changes, floors) => {
       const index = new KeyIndex();
       const states: ReturnType<typeof seen>[] = [undefined];

@@ -1,7 +1,7 @@
 // The usage scan against a plain count of the changes that a test has made.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type UsageRequest, usageNameBytesMax } from "../../../../src/protocol/usage/report.ts";
 import { scaled } from "../../../support/scale.ts";
 import { bytes, StoreHarness } from "../support.ts";
@@ -47,7 +47,7 @@ const action = fc.record({
 });
 const actions = fc.array(action, { maxLength: 80, size: "max" });
 
-test("a scan counts the state at its start, despite writes and compactions between its steps", () => {
+test("a scan counts the state at its start, despite writes and compactions between its steps", async () => {
   const property = fc.property(actions, actions, (before, during) => {
     const harness = new StoreHarness({ keysPerIndexChunk: 4 });
     const { store } = harness;
@@ -95,7 +95,7 @@ test("a scan counts the state at its start, despite writes and compactions betwe
   });
 
   const seed = Number(process.env.QUORLET_SEED ?? Date.now() % 1e9);
-  fc.assert(property, { seed, numRuns: scaled(300) });
+  await fc.assert(property, { seed, numRuns: scaled(300) });
 });
 
 test("the history of one key is counted in several steps", () => {
