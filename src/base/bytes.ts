@@ -146,10 +146,9 @@ export function fillsItsBuffer(bytes: Uint8Array): boolean {
 
 /**
  * Frees the memory without a garbage collection; `bytes` is then empty. Does nothing if the buffer
- * also holds other bytes, or on Node 20.
+ * also holds other bytes.
  */
 export function freeBuffer(bytes: Uint8Array): void {
-  if (!fillsItsBuffer(bytes)) return;
-  const buffer = bytes.buffer as { transfer?(length: number): unknown };
-  buffer.transfer?.(0);
+  const { buffer } = bytes;
+  if (fillsItsBuffer(bytes) && "transfer" in buffer) buffer.transfer(0);
 }

@@ -1,10 +1,10 @@
-// Avoids a defect of Node 25 and later that aborts the process (nodejs/node issue 66870).
+// Avoids a defect of Node that aborts the process (nodejs/node issue 66870).
 // The V8 check that aborts is still present in Node 26.15, so the flag has no upper version limit.
 // It has no measurable cost.
 import { setV8Flag } from "./setV8Flag.ts";
 
-const { node, bun, deno } = process.versions;
-const hasFastApiDefect = Number.parseInt(node, 10) >= 25 && !bun && !deno;
+const { bun, deno } = process.versions;
+const hasFastApiDefect = !bun && !deno;
 
 /** Unlike a variable, environment data reaches other bundles and later threads. */
 const isDisabledKey = "quorlet:fastApiCallsDisabled";

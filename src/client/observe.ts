@@ -42,14 +42,15 @@ const errorStatus = 2;
 type Stage = "start" | "end" | "asyncStart" | "asyncEnd" | "error";
 
 interface EventChannel {
-  readonly hasSubscribers: boolean;
   publish(call: ObservedCall): void;
   runStores<T>(call: ObservedCall, run: () => T): T;
 }
 
 interface NodeProcess {
   getBuiltinModule?(name: string): {
-    tracingChannel(name: string): Readonly<Record<Stage, EventChannel>>;
+    tracingChannel(name: string): Readonly<Record<Stage, EventChannel>> & {
+      readonly hasSubscribers: boolean;
+    };
   };
 }
 
@@ -60,16 +61,8 @@ interface NodeProcess {
 const events = (globalThis as unknown as { readonly process: NodeProcess | undefined }).process
   ?.getBuiltinModule?.("node:diagnostics_channel")
   ?.tracingChannel("quorlet.call");
-// Each channel has its own subscribers. Node 20 cannot check all of them together.
-const stages = events && [
-  events.start,
-  events.end,
-  events.asyncStart,
-  events.asyncEnd,
-  events.error,
-];
 
-const isWatched = (): boolean => stages?.some(({ hasSubscribers }) => hasSubscribers) === true;
+const isWatched = (): boolean => events?.hasSubscribers === true;
 
 /** Whether the call has observers. Without any, observation costs nothing. */
 export const isObserved = (tracer: Tracer | undefined): boolean =>

@@ -1,9 +1,9 @@
 // Reads the certificate of a connection's remote end before it is trusted.
 //
-// On Node.js 24.18, `getPeerCertificate()` crashes the process if the key is on a curve without a
-// NIST name, such as secp256k1. Anyone can present such a certificate, even if the handshake then
-// fails. `getPeerX509Certificate()` is no alternative: it removes certificates from the
-// connection's chain, and leaks them on Node.js 20.
+// On early releases of Node.js 26, `getPeerCertificate()` crashes the process if the key is on a
+// curve without a NIST name, such as secp256k1. Anyone can present such a certificate, even if the
+// handshake then fails, and npm only warns about such a release. `getPeerX509Certificate()` is no
+// alternative: it removes certificates from the connection's chain.
 import { X509Certificate } from "node:crypto";
 import type { PeerCertificate, TLSSocket } from "node:tls";
 

@@ -38,7 +38,7 @@ export class DiskUsage {
     for (const directory of ["log", "store"] as const) {
       const stats = await statfs(this.#paths[directory]).catch(() => undefined);
       if (!stats?.blocks) continue;
-      usages.push({ directory, ...computeFileSystemSpace(this.#paths[directory], stats) });
+      usages.push({ directory, ...computeFileSystemSpace(stats) });
     }
     this.latest = usages;
     this.#measuring = undefined;

@@ -21,8 +21,8 @@ export class WireClient {
   /** @param endpoint host:port; one connection of its own, made at the first call. */
   constructor(endpoint: string, secured = credentials.createInsecure()) {
     this.endpoint = endpoint;
-    // grpc-js sends an IP address as the TLS server name, which Node 25 and later reject.
-    const needsName = Number.parseInt(process.versions.node, 10) >= 25 && /^[\d[]/.test(endpoint);
+    // grpc-js sends an IP address as the TLS server name, which Node rejects.
+    const needsName = /^[\d[]/.test(endpoint);
     this.#client = new Client(endpoint, secured, {
       ...(needsName && secured._isSecure() && { "grpc.ssl_target_name_override": "localhost" }),
       "grpc.max_receive_message_length": -1,

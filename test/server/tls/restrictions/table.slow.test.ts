@@ -89,9 +89,6 @@ async function openSession(url: string, pair: CertificatePair): Promise<() => Pr
   return resumes;
 }
 
-const noChains =
-  /^24\.(1[89]|2[0-3])\./.test(process.versions.node) && "this Node.js cannot read chains safely";
-
 for (const port of ["clientUrl", "peerUrl"] as const) {
   test(`${port}: a session ends with its certificate or its trusted CA`, async (t) => {
     const setDay = mockDays(t);
@@ -108,7 +105,7 @@ for (const port of ["clientUrl", "peerUrl"] as const) {
     assert.equal(await trustedCa(), false);
   });
 
-  test(`${port}: a session ends with a presented CA`, { skip: noChains }, async (t) => {
+  test(`${port}: a session ends with a presented CA`, async (t) => {
     const setDay = mockDays(t);
     setDay(3);
     const { [port]: url } = await startParts(t, overTime.settings);

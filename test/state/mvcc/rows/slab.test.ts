@@ -13,8 +13,6 @@ import { scaled } from "../../../support/scale.ts";
 import { bytes } from "../support.ts";
 
 const seed = Number(process.env.QUORLET_SEED ?? 1);
-/** Node 20 cannot free a buffer. */
-const canFree = "transfer" in ArrayBuffer.prototype;
 
 /** Every fifth row gets a slab of its own. */
 const valueAt = (main: number): Buffer => Buffer.alloc(main % 5 === 0 ? 2_000 : 300, `${main} `);
@@ -55,7 +53,7 @@ test("steady writes leave no slabs to the garbage collector", () => {
   }
 
   const allocated = [...buffers].filter(({ byteLength }) => byteLength > 0);
-  assert.equal(allocated.length, canFree ? 1 : 2);
+  assert.equal(allocated.length, 1);
 });
 
 test("reads and events of small rows do not keep their slab, and never see a freed one", () => {
