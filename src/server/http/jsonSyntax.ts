@@ -1,5 +1,5 @@
-// Checks the grammar of JSON, with the error texts of Go's encoding/json, which etcd's gateway
-// applies first. It checks one value and ignores what follows.
+// Checks the grammar of JSON, with the error texts of encoding/json in Go 1.27, which etcd's
+// gateway applies first. It checks one value and ignores what follows.
 
 /** The end of the value, or why there is none. */
 export type Scanned =
@@ -117,7 +117,9 @@ class Scanner {
 
   #enter(bracket: number): void {
     this.#openBrackets.push(bracket);
-    if (this.#openBrackets.length > jsonNestingMax) this.#fault("exceeded max depth");
+    if (this.#openBrackets.length > jsonNestingMax) {
+      throw new Stop({ kind: "fault", reason: "exceeded max depth" });
+    }
     this.#at++;
     this.#isContainerJustOpened = true;
   }
@@ -136,7 +138,7 @@ class Scanner {
 
   #scanString(): void {
     for (this.#at++; this.#peek() !== quote; this.#at++) {
-      if (this.#peek() < 0x20) this.#fault("in string literal");
+      if (this.#peek() < 0x20) this.#fault("in string");
       if (this.#peek() === backslash) this.#scanEscape();
     }
     this.#at++;
@@ -144,17 +146,17 @@ class Scanner {
 
   // Ends on the last byte of the escape sequence.
   #scanEscape(): void {
-    this.#at++;
+    const start = this.#at++;
     const kind = this.#peek();
     if (kind !== code("u")) {
-      if (!'"\\/bfnrt'.includes(String.fromCharCode(kind))) this.#fault("in string escape code");
+      if (!'"\\/bfnrt'.includes(String.fromCharCode(kind))) this.#escapeFault(start, 2);
       return;
     }
 
     for (let i = 0; i < 4; i++) {
       this.#at++;
       if (!/[0-9a-fA-F]/.test(String.fromCharCode(this.#peek()))) {
-        this.#fault("in \\u hexadecimal character escape");
+        this.#escapeFault(start, 6);
       }
     }
   }
@@ -162,11 +164,11 @@ class Scanner {
   #scanNumber(): void {
     if (this.#peek() === code("-")) this.#at++;
     if (this.#peek() === code("0")) this.#at++;
-    else this.#scanDigits("in numeric literal");
+    else this.#scanDigits();
 
     if (this.#bytes[this.#at] === code(".")) {
       this.#at++;
-      this.#scanDigits("after decimal point in numeric literal");
+      this.#scanDigits();
     }
 
     const exponent = this.#bytes[this.#at];
@@ -174,11 +176,11 @@ class Scanner {
     this.#at++;
     const sign = this.#peek();
     if (sign === code("+") || sign === code("-")) this.#at++;
-    this.#scanDigits("in exponent of numeric literal");
+    this.#scanDigits();
   }
 
-  #scanDigits(where: string): void {
-    if (!isDigit(this.#peek())) this.#fault(where);
+  #scanDigits(): void {
+    if (!isDigit(this.#peek())) this.#fault("in numeric literal");
     while (isDigit(this.#bytes[this.#at] ?? 0)) this.#at++;
   }
 
@@ -197,6 +199,12 @@ class Scanner {
     const byte = this.#bytes[this.#at];
     if (byte === undefined) throw new Stop({ kind: "cut" });
     return byte;
+  }
+
+  #escapeFault(start: number, length: number): never {
+    const text = String.fromCharCode(...this.#bytes.subarray(start, start + length));
+    const shown = /^[!-_a-~]+$/.test(text) ? `\`${text}\`` : JSON.stringify(text);
+    throw new Stop({ kind: "fault", reason: `invalid escape sequence ${shown} in string` });
   }
 
   #fault(where: string): never {
