@@ -484,13 +484,16 @@ export class Store {
     this.#limitsRows = continues || hasRuns;
     if (!this.#limitsRows) return Number.POSITIVE_INFINITY;
 
+    const hasNotShrunk = waitingRows >= this.#partialChangeRowsLeft;
+    this.#partialChangeRowsLeft = waitingRows;
     if (!continues) {
       this.#partialBatchRowsMax = longDeletes.batchRowsMax;
-    } else if (waitingRows >= this.#partialChangeRowsLeft) {
-      // Double the limit, so that the writing ends even if there are many new changes.
-      this.#partialBatchRowsMax *= 2;
+      // Earlier changes would have been one batch. In parts, they would keep a slow store busy.
+      return rows.recent.rowsBeforeRun + this.#partialBatchRowsMax;
     }
-    this.#partialChangeRowsLeft = waitingRows;
+
+    // Double the limit, so that the writing ends even if there are many new changes.
+    if (hasNotShrunk) this.#partialBatchRowsMax *= 2;
     return this.#partialBatchRowsMax;
   }
 

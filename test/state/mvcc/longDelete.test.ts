@@ -270,3 +270,24 @@ test("the previous rows of a deletion are lost once the store is replaced", () =
   harness.store.replaced();
   assert.equal(held?.source.isLost(), true);
 });
+
+test("changes that precede a large deletion do not add batches to it", () => {
+  const countBatches = (earlierPuts: number): number => {
+    const harness = filled();
+    for (let i = 0; i < earlierPuts; i++) harness.put(`z${i}`);
+    const { write } = harness.store;
+    write.begin();
+    write.deleteRange({ from: bytes("b"), to: bytes("g") }, undefined);
+    write.end();
+
+    let batches = 0;
+    do {
+      harness.flush();
+      batches++;
+    } while (harness.store.isPartlyWritten);
+    return batches;
+  };
+
+  assert.equal(countBatches(0), 3);
+  assert.equal(countBatches(100), 3);
+});
