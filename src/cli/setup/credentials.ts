@@ -33,6 +33,7 @@ interface Order {
 }
 
 interface Issued {
+  /** Empty to keep those of the directory. */
   readonly endpoints: string;
   /** What a member knows about the user. */
   readonly user: Json;
@@ -181,8 +182,13 @@ async function issueLocally(
   // member's own URLs are known.
   const user = await local.request("credentials-record", { cert: pair.cert }).catch(() => ({}));
   const urls = voterUrls(await local.request("members").catch(() => ({})), "clientUrls");
+  if (urls.length > 0) return { endpoints: urls.join(), user };
+
+  // A list that already has those URLs must not lose the other members.
   const { clientUrls = [] } = await local.record();
-  return { endpoints: (urls.length > 0 ? urls : clientUrls).join(), user };
+  const listed = files.endpoints.split(",");
+  const isListed = clientUrls.every((url) => listed.includes(url));
+  return { endpoints: isListed ? "" : clientUrls.join(), user };
 }
 
 function checkReplaceable(
