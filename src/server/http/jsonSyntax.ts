@@ -208,12 +208,14 @@ class Scanner {
   }
 
   #fault(where: string): never {
-    const reason = `invalid character ${quoted(this.#peek())} ${where}`;
+    const byte = this.#peek();
+    const shown = byte < 0x80 ? quoted(byte) : quotedNonAscii(this.#bytes.subarray(this.#at));
+    const reason = `invalid character ${shown} ${where}`;
     throw new Stop({ kind: "fault", reason });
   }
 }
 
-// Quotes a byte as Go quotes the character of the same number.
+// Quotes an ASCII character as Go does.
 function quoted(byte: number): string {
   if (byte === code("'")) return "'\\''";
   if (byte === quote) return "'\"'";
@@ -222,9 +224,15 @@ function quoted(byte: number): string {
   const escapeIndex = "\u0007\b\f\n\r\t\v".indexOf(String.fromCharCode(byte));
   if (escapeIndex >= 0) return `'\\${"abfnrtv"[escapeIndex]}'`;
   if (byte < 0x20 || byte === 0x7f) return `'\\x${byte.toString(16).padStart(2, "0")}'`;
-  // Go also escapes the C1 controls, the no-break space and the soft hyphen.
-  if (byte > 0x7f && (byte < 0xa1 || byte === 0xad)) {
-    return `'\\u${byte.toString(16).padStart(4, "0")}'`;
-  }
   return `'${String.fromCharCode(byte)}'`;
+}
+
+// Quotes the first character of UTF-8 as Go does.
+function quotedNonAscii(bytes: Uint8Array): string {
+  const [character = ""] = Buffer.from(bytes.subarray(0, 4)).toString();
+  if (character === "\ufffd") return `'\\x${bytes[0]?.toString(16)}'`;
+  if (!/[\p{C}\p{Z}]/u.test(character)) return `'${character}'`;
+
+  const hex = character.codePointAt(0)?.toString(16) ?? "";
+  return hex.length > 4 ? `'\\U${hex.padStart(8, "0")}'` : `'\\u${hex.padStart(4, "0")}'`;
 }
