@@ -76,8 +76,8 @@ const shortBytes = 100;
 const requestMsMax = 7_000;
 const watchPath = "/etcdserverpb.Watch/Watch";
 const errEmptyFence = errMalformed("session must have 1 to 32 characters, not 0");
-const txnResponse = encode("etcdserverpb.TxnResponse", {
-  header: {},
+/** The fields after the header. */
+const txnResult = encode("etcdserverpb.TxnResponse", {
   succeeded: true,
   responses: [{ response_range: { header: {} } }],
 });
@@ -436,7 +436,7 @@ export class MemberSide implements Receiver {
       // Only transactions that read are modelled.
       case "/etcdserverpb.KV/Txn":
         cluster.listener.onRequest?.(this);
-        this.#afterQuorum(id, false, () => this.#asUser(id, () => this.#respond(id, txnResponse)));
+        this.#afterQuorum(id, false, () => this.#asUser(id, () => this.#respondToTxn(id)));
         break;
       case "/etcdserverpb.KV/Put":
         cluster.listener.onRequest?.(this);
@@ -484,6 +484,11 @@ export class MemberSide implements Receiver {
 
   #read(id: number, message: Uint8Array): void {
     this.#respond(id, undefined, readKey(message) === longKey ? longBytes : shortBytes);
+  }
+
+  #respondToTxn(id: number): void {
+    writeHeader(writer, this.member.header);
+    this.#respond(id, Buffer.concat([writer.finish(), txnResult]));
   }
 
   #fence(id: number, message: Uint8Array): void {
