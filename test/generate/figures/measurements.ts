@@ -37,6 +37,11 @@ export const measurements = {
   layers: { commands: ["layers --rounds 1"] },
   headline: { commands: [headline] },
   start: { commands: [`${headline} --only cost`] },
+  "long-load": {
+    commands: [
+      "conditions --peer etcd --conditions local --loads small-puts --rounds 1 --duration 15s --time-limit 1s",
+    ],
+  },
   "headline-etcd-3.5": {
     etcdVariable: "QUORLET_ETCD",
     commands: [headline],

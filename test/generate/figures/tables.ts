@@ -139,6 +139,15 @@ function idleTable(): string {
   });
 }
 
+function longLoadTable(): string {
+  const peak: Figure = ({ peakMemoryMiB }) => peakMemoryMiB;
+  return tabulate("Load", read("long-load"), {
+    Puts: (runs) => formatBoth(runs, ({ done }) => done),
+    "Peak memory of one member, MiB": (runs) => formatBoth(runs, peak),
+    "Ratio of memory": (runs) => formatRatio(runs, peak),
+  });
+}
+
 /** Returns a table with each column twice: for a new cluster, and for a warm one. */
 function tabulateGoClient(columns: Columns): string {
   const formatCells = (runs: Runs): readonly string[] =>
@@ -230,6 +239,7 @@ export const figureTables: Readonly<Record<string, () => string>> = {
   "low-rates": lowRatesTable,
   cost: costTable,
   idle: idleTable,
+  "long-load": longLoadTable,
   "go-client-summary": goClientSummaryTable,
   "go-client-rate": goClientRateTable,
   "go-client-latency": goClientLatencyTable,
