@@ -1,8 +1,10 @@
 // Runs a backup command in a process of its own, and observes its time and memory.
+
 import { readFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { findArchive } from "../../src/backup/archive.ts";
 import { openDestination } from "../../src/backup/destination/open.ts";
+import { snapshotStoredText } from "../../src/backup/runner.ts";
 import { Child } from "../harness/child.ts";
 import { quorlet } from "../harness/programs.ts";
 
@@ -31,7 +33,7 @@ export class BackupProcess implements AsyncDisposable {
 
   /** @returns the usage from the start until the first snapshot is stored. */
   async snapshotStored(): Promise<Usage> {
-    await this.#child.line({ pattern: /snapshot stored/, timeoutMs });
+    await this.#child.line({ pattern: new RegExp(snapshotStoredText), timeoutMs });
     return this.#usage();
   }
 

@@ -1,5 +1,7 @@
 // A Quorlet or etcd cluster in child processes on the loopback interface, for tests and benchmarks.
+
 import { join } from "node:path";
+import { inUseReason } from "../../src/server/host/listeners/bindError.ts";
 import type { Environment } from "./child.ts";
 import {
   initialClusterFlag,
@@ -13,6 +15,8 @@ import { removeDir, tempDir } from "./tempDir.ts";
 
 /** Another process may take a free port before the member listens on it. */
 const startAttemptsMax = 3;
+/** How Quorlet, etcd and Node report that. */
+const portInUse = new RegExp(`${inUseReason}|address already in use|EADDRINUSE`);
 
 export interface ProcessClusterOptions {
   /** The server to start; by default, this build of Quorlet. It is read at each start. */
@@ -79,7 +83,7 @@ export class ProcessCluster implements AsyncDisposable {
         return cluster;
       } catch (error) {
         await cluster?.kill9();
-        if (!/in use|EADDRINUSE/.test(`${error}`) || attempt === startAttemptsMax) throw error;
+        if (!portInUse.test(`${error}`) || attempt === startAttemptsMax) throw error;
       }
     }
   }

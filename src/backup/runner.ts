@@ -39,6 +39,9 @@ const repeatedFailureIntervalMs = 60_000;
 const reminderIntervalMs = 3_600_000;
 const loggedMessagesMax = 100;
 
+/** The benchmark waits for this line of the log. */
+export const snapshotStoredText = "snapshot stored";
+
 /**
  * Times are milliseconds since the epoch. Revisions and times are 0 until a state is recoverable.
  */
@@ -270,7 +273,7 @@ export class BackupRunner {
         onTransfer,
         onFlushed: (confirmedMs) => this.#onFlushed(writer, confirmedMs),
         onSnapshot: ({ revision, bytes }, reason) =>
-          log.info("snapshot stored", { revision, bytes, reason }),
+          log.info(snapshotStoredText, { revision, bytes, reason }),
         onError: (error) => this.#onError(error),
       });
       try {

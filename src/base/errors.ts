@@ -142,6 +142,7 @@ export const errImpossibleChange = (reason: string): EtcdError =>
 /** The code is UNKNOWN, as for etcd's disk errors. */
 export const errDefragmentFailed = (reason: string): EtcdError =>
   statusError(unknown, `etcdserver: cannot defragment: ${reason}`);
+export const errDefragmentStalled = errDefragmentFailed("the disk is stalled");
 
 // Availability.
 /** The code is UNAVAILABLE as in etcd 3.5, so that its clients try another member. */
@@ -312,7 +313,7 @@ export const errDowngradeUnderWay = statusError(
 // Maintenance. The texts are ours: etcd's process exits for an unknown alarm, and etcd has no limit
 // of alarms.
 export const errUnknownAlarm = statusError(invalidArgument, "etcdserver: unknown alarm or action");
-const prefixQuotaExceeded = "quorlet: quota exceeded for prefix";
+export const prefixQuotaExceeded = "quorlet: quota exceeded for prefix";
 export const isPrefixQuota = ({ message }: EtcdError): boolean =>
   message.startsWith(prefixQuotaExceeded);
 export const errPrefixQuota = (prefix: string, limit: string, remedy: string): EtcdError =>
@@ -320,9 +321,10 @@ export const errPrefixQuota = (prefix: string, limit: string, remedy: string): E
     resourceExhausted,
     `${prefixQuotaExceeded} ${prefix}: its limit is ${limit}; ${remedy}, or ask an administrator to raise the limit with "quorlet quota set"`,
   );
+export const prefixTooManyLeases = "quorlet: too many leases";
 export const errTooManyLeases = statusError(
   resourceExhausted,
-  "quorlet: too many leases: the remaining space is reserved for other clients; reuse or revoke leases, or wait until some expire",
+  `${prefixTooManyLeases}: the remaining space is reserved for other clients; reuse or revoke leases, or wait until some expire`,
 );
 export const errTooManyAlarms = statusError(resourceExhausted, "etcdserver: too many alarms");
 /** The store had to grow, which released the state that was being sent. The text is ours. */

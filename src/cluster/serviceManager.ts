@@ -6,6 +6,9 @@
 import { execFile } from "node:child_process";
 import { type EachSecond, systemSeconds } from "./waiters.ts";
 
+/** The start of a ready member's status, for which `init` and `join` wait. */
+export const servingStatus = "serving clients";
+
 /** The process requests more time at least this often, even without progress. */
 export const extendEverySec = 15;
 /** How long systemd waits for the next request. A machine under load may send it late. */

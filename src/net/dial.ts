@@ -6,7 +6,7 @@ import { connect, isIP, type NetConnectOpts, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { errorCode, errorMessage, isError } from "../base/builtins.ts";
 import { signedByTrustedCa } from "./directIssuer.ts";
-import { lookupTimeoutText, tlsTimeoutText } from "./errorText.ts";
+import { lookupTimeoutText, timeoutText, tlsTimeoutText } from "./errorText.ts";
 import { resolveName, untilAborted } from "./nameResolver.ts";
 import { throwIfPaused } from "./proxyBackoff.ts";
 import {
@@ -26,7 +26,7 @@ import { TunnelError, type TunnelRoute } from "./tunnelUrl.ts";
 /** Time before the next address is tried. RFC 8305 recommends this value. */
 const attemptDelayMs = 250;
 
-export const connectTimeoutMessage = "the connection attempt timed out";
+export const connectTimeoutMessage = timeoutText("the connection attempt");
 const tlsTimeoutMessage = `the connection opened, but ${tlsTimeoutText}`;
 const untrustedProxy =
   ": the proxy's certificate must be from one of the system's CAs or of NODE_EXTRA_CA_CERTS";
@@ -151,7 +151,7 @@ async function openTunnel(route: TunnelRoute, options: DialOptions): Promise<Tun
   try {
     return await requestTunnel(route, async (upgrade) => {
       const outer = await dial(url, own);
-      return await limitStep(upgrade(outer), "the WebSocket handshake timed out", own).catch(
+      return await limitStep(upgrade(outer), timeoutText("the WebSocket handshake"), own).catch(
         (error) => {
           outer.destroy();
           throw error;
@@ -214,7 +214,7 @@ async function connectThrough(proxy: URL, url: URL, options: DialOptions): Promi
     }
     return await limitStep(
       requestConnect(socket, proxy, url),
-      "the CONNECT request timed out",
+      timeoutText("the CONNECT request"),
       own,
     );
   } catch (error) {

@@ -1,9 +1,18 @@
 // The parts of connection errors from which hints and remedies are chosen. These errors reach their
 // readers as text, through log fields, close reasons and reports, so both sides take them from here.
 
-export const tlsTimeoutText = "the TLS handshake timed out";
+export const timeoutText = (step: string): string => `${step} timed out`;
 
-export const lookupTimeoutText = (host: string): string => `the lookup of ${host} timed out`;
+export const requestTimeoutText = timeoutText("the request");
+
+export const tlsTimeoutText = timeoutText("the TLS handshake");
+
+export const lookupTimeoutText = (host: string): string => timeoutText(`the lookup of ${host}`);
+
+export const tlsRequiredText = "the port requires TLS";
+
+/** The start of the typed client's error while it reaches no member. */
+export const noConnectionText = "no connection";
 
 /** A response that has no reason of its own. */
 export const httpStatusText = (status: number | string | undefined): string =>

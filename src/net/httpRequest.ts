@@ -1,7 +1,9 @@
 // HTTP/1.1 requests and WebSocket handshakes over connections from `dial`.
+
 import { type ClientRequest, type RequestOptions, request } from "node:http";
 import type { Socket } from "node:net";
 import { type DialOptions, dial } from "./dial.ts";
+import { requestTimeoutText } from "./errorText.ts";
 import { userAgentHeader } from "./userAgent.ts";
 
 /** Options that make `node:http` or `ws` connect with `dial`. */
@@ -27,5 +29,5 @@ export function httpRequest(url: URL, options: HttpOptions): ClientRequest {
     headers: { ...userAgentHeader, ...headers },
     signal,
     ...viaDial(url, options),
-  }).on("socket", () => options.onStep?.("the request timed out"));
+  }).on("socket", () => options.onStep?.(requestTimeoutText));
 }

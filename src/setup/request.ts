@@ -2,7 +2,7 @@
 
 import type { IncomingMessage } from "node:http";
 import type { ConnectionOptions } from "node:tls";
-import { httpStatusText } from "../net/errorText.ts";
+import { httpStatusText, requestTimeoutText } from "../net/errorText.ts";
 import { httpRequest } from "../net/httpRequest.ts";
 import type { ProxyRules } from "../net/proxyRules.ts";
 import { innerUrl, tunnelTo } from "../net/tunnelUrl.ts";
@@ -44,7 +44,7 @@ export async function send(
     ...credentials,
   };
 
-  let timeoutMessage = "the request timed out";
+  let timeoutMessage = requestTimeoutText;
   const onStep = (message: string): void => {
     timeoutMessage = message;
   };

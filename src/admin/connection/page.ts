@@ -1,9 +1,11 @@
 // Reads a page that a member serves besides gRPC, such as /metrics.
+
 import { TLSSocket } from "node:tls";
 import { minOf } from "../../base/collections/extremes.ts";
 import { timerMsMax } from "../../client/numbers.ts";
 import type { DialOptions } from "../../net/dial.ts";
 import type { Endpoint } from "../../net/endpoint.ts";
+import { requestTimeoutText } from "../../net/errorText.ts";
 import { httpRequest } from "../../net/httpRequest.ts";
 import { remoteChain } from "../../server/tls/remoteCertificate.ts";
 import { Failure } from "../failure.ts";
@@ -37,7 +39,7 @@ export function readPage(
     const sentMs = Date.now();
     const ended = new AbortController();
     const options = { tls, socketPath, tunnel, proxy, timeoutMs: connectMs, signal: ended.signal };
-    let timeoutMessage = "the request timed out";
+    let timeoutMessage = requestTimeoutText;
     const onStep = (message: string): void => {
       timeoutMessage = message;
     };

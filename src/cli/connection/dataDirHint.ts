@@ -3,13 +3,14 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { shellWord } from "../../base/text/shellWord.ts";
+import { tlsRequiredText } from "../../net/errorText.ts";
 import { pkiName } from "../../storage/directory/dataDir.ts";
 import { serviceDataDir } from "./target.ts";
 
 /**
  * The errors of a client that has neither the CA nor a certificate of a cluster with mutual TLS.
  */
-const tlsError = /requires TLS|certificate/i;
+const tlsError = new RegExp(`${tlsRequiredText}|certificate`, "i");
 const thisHost = /^(https?:\/\/)?(127\.[\d.]+|localhost|\[::1\])?:/;
 
 /**

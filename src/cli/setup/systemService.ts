@@ -1,5 +1,6 @@
 // `init` and `join` without --data-dir: prepares the directory of the systemd unit, and starts it.
 // A service that already runs with the same settings is not restarted.
+
 import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { chmod, mkdir } from "node:fs/promises";
@@ -8,6 +9,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual, promisify } from "node:util";
 import { StartError } from "../../base/startError.ts";
 import { isSecured } from "../../cluster/securedDirectory.ts";
+import { servingStatus } from "../../cluster/serviceManager.ts";
 import { isTunnelUrl } from "../../net/tunnelUrl.ts";
 import { errorReason } from "../../server/enrollment/protocol.ts";
 import { expandServer, saveServers } from "../../server/enrollment/serverFile.ts";
@@ -208,7 +210,7 @@ async function start(local: LocalMember): Promise<void> {
   });
 
   const deadlineMs = performance.now() + readyMsMax;
-  while (!(await property("StatusText")).startsWith("serving clients")) {
+  while (!(await property("StatusText")).startsWith(servingStatus)) {
     if ((await property("ActiveState")) !== "active") throw await failure(`${unit} has stopped`);
     if (performance.now() > deadlineMs) {
       throw await failure(

@@ -1,9 +1,11 @@
 // Explains why a server closed a connection before its first response. A TLS port gives no reason
 // to a client without TLS, and none to a client whose certificate it rejects.
+
 import { X509Certificate } from "node:crypto";
 import type { ConnectionOptions } from "node:tls";
 import { attempt } from "../../base/attempt.ts";
 import { type DialOptions, dial } from "../../net/dial.ts";
+import { tlsRequiredText } from "../../net/errorText.ts";
 
 const probeMsMax = 1_000;
 
@@ -40,7 +42,7 @@ export async function explainEarlyClose(
   );
 
   return usesTls
-    ? "the port requires TLS: use an https:// endpoint, with the CA and client certificates"
+    ? `${tlsRequiredText}: use an https:// endpoint, with the CA and client certificates`
     : reason;
 }
 

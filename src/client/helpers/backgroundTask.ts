@@ -8,7 +8,7 @@ import {
   errInvalidAuthToken,
   StatusCode,
 } from "../../base/errors.ts";
-import { CallError, callAborted, isClosed } from "../callError.ts";
+import { CallError, callAborted, isClosed, isTooLarge } from "../callError.ts";
 import { isFromProxy } from "../connection/proxyErrors.ts";
 import { Backoff, pause, type WaitOptions, within, withTimeout } from "../connection/retry.ts";
 import { describe } from "../numbers.ts";
@@ -50,7 +50,7 @@ export function isPermanent(error: unknown): boolean {
   if (!(error instanceof EtcdError)) return true;
   if (isFromProxy(error)) return false;
   // This code also reports a full disk, a quota or an overloaded member, which are temporary.
-  if (error.code === StatusCode.resourceExhausted) return error.message.includes("larger than max");
+  if (error.code === StatusCode.resourceExhausted) return isTooLarge(error);
   if (temporaryErrors.some(({ message }) => error.message.startsWith(message))) return false;
   return permanentCodes.includes(error.code);
 }

@@ -1,6 +1,8 @@
 // Limits the reports of an outage. Each helper retries about once a second, and a program may have
 // thousands of helpers with the same `onError`.
+
 import { EtcdError, StatusCode } from "../../base/errors.ts";
+import { noConnectionText } from "../../net/errorText.ts";
 import { isTransient } from "../connection/retry.ts";
 import { realTime } from "../platform.ts";
 
@@ -21,7 +23,7 @@ export function isRepeated(onError: object, error: Error): boolean {
   }
 
   // This message names whichever member was tried last.
-  const kind = error.message.replace(/^(no connection): .*/s, "$1");
+  const kind = error.message.startsWith(noConnectionText) ? noConnectionText : error.message;
   if (reports.kinds.has(kind)) return true;
   reports.kinds.add(kind);
   return false;

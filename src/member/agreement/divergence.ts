@@ -15,6 +15,7 @@ import { jointVote } from "../../raft/quorum.ts";
 import { isConverted, RestoreMismatchError } from "../../state/apply/restoredState.ts";
 import type { MemberContext } from "../context.ts";
 import type { MemberTiming } from "../events.ts";
+import { logTexts } from "../logTexts.ts";
 
 export interface HistoryDifference {
   /** The lowest log index that is known to differ; 0 if the members began with different data. */
@@ -113,7 +114,7 @@ export class Divergence {
     if (difference !== undefined) {
       if (!this.differences.has(peer)) {
         const fields = { peer, name: this.#nameOf(peer), index: difference.index };
-        log.error(`the history of a peer differs ${positionText(difference.index)}`, fields);
+        log.error(`${logTexts.historyDiffers} ${positionText(difference.index)}`, fields);
       }
       this.differences.set(peer, difference);
     } else if (this.differences.delete(peer)) {

@@ -16,6 +16,7 @@ import type { BatchOrigin } from "../../state/apply/command.ts";
 import { encodeContext } from "../../state/apply/memberRecord.ts";
 import type { MemberContext } from "../context.ts";
 import { requestTicksMax } from "../events.ts";
+import { logTexts } from "../logTexts.ts";
 import { sendMessage } from "../peer/messageFrame.ts";
 import type { PeerMessage } from "../peer/messages.ts";
 import type { Completion } from "../service.ts";
@@ -269,7 +270,7 @@ export class Changes {
     if (received.waitEndTick === undefined) {
       if (this.#tick < this.#noWaitUntilTick) return false;
       received.waitEndTick = this.#tick + this.#promotionWaitTicks;
-      log.info("delaying a promotion until the learner is in sync", { learner: id.toString(16) });
+      log.info(logTexts.promotionDelayed, { learner: id.toString(16) });
     }
     if (this.#tick < received.waitEndTick) return true;
 

@@ -1,7 +1,9 @@
 // Compacts old history automatically, at etcd's intervals. Every member records its revisions; only
 // the leader compacts.
+
 import { type EtcdError, errCompacted } from "../../base/errors.ts";
 import type { Clock, Log } from "../../base/ports.ts";
+import { logTexts } from "../logTexts.ts";
 import type { AutoCompaction } from "../settings.ts";
 
 const hourMs = 3_600_000;
@@ -96,7 +98,7 @@ export class AutoCompactor {
     const { clock, log, compact } = this.#parts;
     const startMs = clock.nowMs();
     this.#isCompacting = true;
-    log.info(`starting auto ${this.#mode} compaction`, { revision });
+    log.info(`${logTexts.automaticCompaction} ${this.#mode} compaction`, { revision });
 
     compact(revision, (error) => {
       const nowMs = clock.nowMs();

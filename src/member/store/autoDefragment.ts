@@ -1,7 +1,9 @@
 // Keeps the pages that compactions leave partly empty from raising NOSPACE. A cluster with
 // retention-min or quotas of prefixes relies on compaction for its space. Each of its members
 // therefore defragments near the store's quota, and may exceed that quota until it has finished.
+
 import type { MemberContext } from "../context.ts";
+import { logTexts } from "../logTexts.ts";
 import type { Completion } from "../service.ts";
 import type { Defragment } from "./defragment.ts";
 import type { Quota } from "./quota.ts";
@@ -76,7 +78,7 @@ export class AutoDefragment {
     const { store } = state.current;
     const { compactedRows } = store.counters;
     this.#isRunning = true;
-    ports.log.info("defragmenting automatically: the database is near its quota", { used, quota });
+    ports.log.info(logTexts.automaticDefragmentation, { used, quota });
 
     const completion: Completion<void> = {
       onResult: () => {

@@ -1,5 +1,6 @@
 // Compacts the oldest history when the store or a prefix nears its quota, but keeps what the
 // setting retention-min requires. Every member records its revisions; only the leader compacts.
+
 import { type EtcdError, errCompacted } from "../../base/errors.ts";
 import type { Task } from "../../base/task.ts";
 import { type Retention, retention } from "../../protocol/config/values.ts";
@@ -7,6 +8,7 @@ import { prefixText } from "../../state/config/quotaChecks.ts";
 import type { PrefixQuota } from "../../state/mvcc/prefixQuotas.ts";
 import type { ClockMonitor } from "../clockMonitor.ts";
 import type { MemberContext } from "../context.ts";
+import { logTexts } from "../logTexts.ts";
 import type { Job } from "../scheduler.ts";
 import type { Quota } from "./quota.ts";
 import { isPrefixShort, shortShare } from "./spaceShortage.ts";
@@ -158,10 +160,13 @@ export class EarlyCompactor {
     const { ports, counters } = this.#context;
     const { prefix, quota, used } = demand;
     const fields = { revision, quota, used, "retention-min": retention.format(this.#minimum) };
-    const subject = prefix === undefined ? "the database" : `the prefix ${prefixText(prefix)}`;
+    const message =
+      prefix === undefined
+        ? logTexts.earlyCompaction
+        : `${logTexts.earlyCompactionForPrefix} ${prefixText(prefix)} is near its quota`;
 
     this.#isCompacting = true;
-    ports.log.warn(`compacting history early: ${subject} is near its quota`, fields);
+    ports.log.warn(message, fields);
     this.#parts.compact(revision, (error) => {
       this.#isCompacting = false;
       if (error === undefined) {

@@ -1,6 +1,7 @@
 // Asks a peer for the list of members, for a member that is about to join or to be forced.
 
 import { supportedLevel } from "../../base/features.ts";
+import { requestTimeoutText } from "../../net/errorText.ts";
 import { httpRequest } from "../../net/httpRequest.ts";
 import { innerUrl, tunnelTo } from "../../net/tunnelUrl.ts";
 import type { PeerTls } from "../tls/peerTls.ts";
@@ -23,7 +24,7 @@ export function fetchMembers(
   const baseUrl = unix?.origin ?? innerUrl(peerUrl).replace(/^ws/, "http").replace(/\/$/, "");
   const url = `${baseUrl}${membersPath}`;
   const signal = AbortSignal.timeout(timeoutMs);
-  let timeoutMessage = "the request timed out";
+  let timeoutMessage = requestTimeoutText;
 
   return new Promise((resolve, reject) => {
     const request = httpRequest(new URL(url), {

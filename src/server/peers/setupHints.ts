@@ -3,6 +3,7 @@ import { signedByTrustedCa } from "../../net/directIssuer.ts";
 import {
   httpStatusText,
   lookupTimeoutText,
+  timeoutText,
   tlsTimeoutText,
   unusedProxyTexts,
 } from "../../net/errorText.ts";
@@ -102,7 +103,7 @@ const outgoing: Hints = [
     "the peer is not running, listens on another address, or a firewall rejects its port",
   ],
   [
-    /timed out|was aborted|ETIMEDOUT|E(HOST|NET)UNREACH/,
+    new RegExp(`${timeoutText("")}|was aborted|ETIMEDOUT|E(HOST|NET)UNREACH`),
     "the peer's host is down or overloaded, or a firewall blocks its port",
   ],
   [/ENOTFOUND|EAI_AGAIN/, "the host name in the peer URL does not resolve"],

@@ -1,11 +1,13 @@
 // The port on which the containers of `autojoin` ask each other for their state and for join
 // tokens. TLS with a pre-shared key authenticates both sides, so it works before any CA exists and
 // after the CAs are replaced. A request is one line, and the response is JSON.
+
 import { createHash } from "node:crypto";
 import { createServer, type TLSSocket } from "node:tls";
 import { attempt } from "../../base/attempt.ts";
 import { StartError } from "../../base/startError.ts";
 import { dial } from "../../net/dial.ts";
+import { requestTimeoutText } from "../../net/errorText.ts";
 import { listenOn } from "../../net/listen.ts";
 import { errorReason, type Json, readBody } from "../../server/enrollment/protocol.ts";
 import { readTextFile } from "../../storage/jsonFile.ts";
@@ -81,7 +83,7 @@ export class Coordination {
         },
       });
 
-      socket.setTimeout(responseMsMax, () => socket.destroy(new Error("the request timed out")));
+      socket.setTimeout(responseMsMax, () => socket.destroy(new Error(requestTimeoutText)));
       socket.write(`${question}\n`);
       const json = await readBody(socket, responseLengthMax);
       if (json.error !== undefined) throw new Error(`${json.error}`);

@@ -8,6 +8,7 @@ import {
   errNoSpace,
   errUserEmpty,
   isOutcomeUnknown,
+  isPrefixQuota,
 } from "../../base/errors.ts";
 import { defaultTiming, requestTicksMax } from "../../member/events.ts";
 import type { MemberService, StateReader } from "../../member/service.ts";
@@ -288,7 +289,7 @@ export class Call {
 
   #checkRejectedWrite(error: EtcdError): void {
     const { sites, config } = this.#world;
-    const isOverQuota = error.message.includes("quota exceeded for prefix");
+    const isOverQuota = isPrefixQuota(error);
     if (isOverQuota) sites.count("prefixQuota.rejected");
 
     const { kind } = this.op.action;

@@ -2,7 +2,12 @@
 // checks the results.
 
 import type { MemberId } from "../../base/brand.ts";
-import { errDownloadInterrupted, errStopped, errTooManyRequests } from "../../base/errors.ts";
+import {
+  errDefragmentStalled,
+  errDownloadInterrupted,
+  errStopped,
+  errTooManyRequests,
+} from "../../base/errors.ts";
 import type { MemberService } from "../../member/service.ts";
 import { encodeCompactionRequest } from "../../protocol/proto/encodeRequests.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
@@ -119,8 +124,7 @@ export class MaintenanceClient {
       },
       onRejected: (error) => {
         end();
-        const isStalled = error.message.endsWith("the disk is stalled");
-        const isExpected = isStalled || error === errStopped || error === errTooManyRequests;
+        const isExpected = [errDefragmentStalled, errStopped, errTooManyRequests].includes(error);
         check(isExpected, name, () => `m${member.id} fails to defragment: ${error.message}`);
       },
     });

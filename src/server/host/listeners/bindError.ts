@@ -22,7 +22,7 @@ export async function binding<T>(address: Address, bound: Promise<T>, name?: str
   }
 }
 
-const inUseReason = "is in use by another process: stop that process or choose another port";
+export const inUseReason = "is in use by another process: stop that process or choose another port";
 
 /** An error from a member's thread keeps only its message, so this does not test the class. */
 export const reportsPortInUse = (message: string): boolean => message.endsWith(inUseReason);

@@ -1,0 +1,12 @@
+// The log messages by which the simulator observes a member. Some are the start of a longer one.
+
+export const logTexts = {
+  arbiterTransfer: "transferring leadership, because this member is an arbiter",
+  promotionDelayed: "delaying a promotion until the learner is in sync",
+  automaticDefragmentation: "defragmenting automatically: the database is near its quota",
+  automaticCompaction: "starting auto",
+  earlyCompaction: "compacting history early: the database is near its quota",
+  earlyCompactionForPrefix: "compacting history early: the prefix",
+  historyDiffers: "the history of a peer differs",
+  stateDiffers: "the state of a peer differs",
+} as const;
