@@ -1,6 +1,7 @@
 // Failures of a store, and stores with wrong content. The member must stop.
 import { sizeText } from "../base/text/sizeText.ts";
 import type { Table } from "./engine.ts";
+import type { StoreEngine } from "./engineNames.ts";
 import { tableNames } from "./tables.ts";
 
 interface LostStore {
@@ -31,7 +32,7 @@ export type EngineFailure =
   | { readonly kind: "foreignCluster"; readonly found: bigint; readonly expected: bigint }
   | { readonly kind: "foreignMember"; readonly found: bigint; readonly expected: bigint }
   /** No LMDB package can be loaded; `reason` says why for each one. */
-  | { readonly kind: "noEngine"; readonly reason: string }
+  | { readonly kind: "noEngine"; readonly wanted: StoreEngine; readonly reason: string }
   | { readonly kind: "noSpace"; readonly space?: MissingSpace }
   | { readonly kind: "io"; readonly reason: string };
 
@@ -62,7 +63,7 @@ function describeFailure(failure: EngineFailure): string {
     case "foreignMember":
       return `the store belongs to member ${formatHexId(failure.found)}, not to ${formatHexId(failure.expected)}`;
     case "noEngine":
-      return describeNoEngine(failure.reason);
+      return describeNoEngine(failure.wanted, failure.reason);
     case "noSpace":
       return describeNoSpace(failure.space);
     case "io":
@@ -81,11 +82,15 @@ function describeNoSpace(space: MissingSpace | undefined): string {
 }
 
 /** Two lines: the problem and its remedy. */
-function describeNoEngine(reason: string): string {
+function describeNoEngine(wanted: StoreEngine, reason: string): string {
   const { version, platform, arch } = process;
+  const remedy =
+    wanted === "node-lmdb"
+      ? "Set --store-engine (in a program, storeEngine) to auto, so that the store is converted for lmdb. Only a checkout with a C++ compiler has node-lmdb."
+      : "Install again with optional packages (npm install --include=optional), or keep everything in memory (quorlet dev --memory; in a program, no dataDir).";
   return [
     `a data directory needs LMDB, which cannot be loaded (Node ${version}, ${platform} ${arch}): ${reason}`,
-    "Install again with optional packages (npm install --include=optional), or keep everything in memory (quorlet dev --memory; in a program, no dataDir).",
+    remedy,
   ].join("\n");
 }
 

@@ -52,6 +52,12 @@ test("without native packages, a data directory is rejected with a two-line erro
   assert.deepEqual(more, []);
 });
 
+test("if node-lmdb is requested but missing, the remedy is the engine auto", async () => {
+  const server = start("--data-dir", join(copy, "named"), "--store-engine", "node-lmdb");
+  assert.equal(await server.ended({ timeoutMs: 60_000 }), "ended with 1");
+  assert.match(server.output, /^Set --store-engine .* to auto/m);
+});
+
 test("an in-memory cluster and its clients load no native code even if it is installed", async () => {
   const library = runnable(new URL("../../src/quorlet.ts", import.meta.url)).href;
   const program = `

@@ -30,7 +30,7 @@ export function chooseAddon(wanted: StoreEngine, found: DataVersion | undefined)
       reasons.push(`${name}: ${reason.split(/\r?\n/, 1)[0]}`);
     }
   }
-  throw new EngineFault({ kind: "noEngine", reason: reasons.join("; ") });
+  throw new EngineFault({ kind: "noEngine", wanted, reason: reasons.join("; ") });
 }
 
 export interface EngineRequest {
