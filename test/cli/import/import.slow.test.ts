@@ -76,6 +76,18 @@ test("a map of many batches yields every entry once, in each notation", async ()
   assert.deepEqual((await read(`a: &x 1\n${yaml}b: *x`)).at(-1), ["b", "1"]);
 });
 
+test("records may have other fields, and each may begin with a byte order mark", async () => {
+  for (const text of [
+    '{"key":"a","value":"1","note":"x"}\n\n{"key":"b","value":"2","note":"y"}\n',
+    '\ufeff{"key":"a","value":"1"}\r\n\ufeff{"key":"b","value":"2"}\r\n',
+  ]) {
+    assert.deepEqual(Object.fromEntries(await read(text)), { a: "1", b: "2" });
+  }
+
+  const oneMap = await read('{"key":"a","note":"x"}\n# comment\n');
+  assert.deepEqual(Object.fromEntries(oneMap), { key: "a", note: "x" });
+});
+
 test("an error in a later batch is reported with its line", async () => {
   const json = JSON.stringify(map, null, 2);
   await assert.rejects(read(json.replace('"k/400": ""', '"k/400": []')), /line 402: key "k\/400"/);
