@@ -66,7 +66,7 @@ export async function importKeyFile(
   { pairs, largest }: KeyFile,
   { overwrites, dryRunIo: io }: ImportOptions,
 ): Promise<ImportCounts> {
-  if (largest !== undefined) await checkAccepted(client, largest);
+  if (largest !== undefined) await checkAccepted(client, largest, { overwrites });
 
   let counts = { written: 0, kept: 0 };
   try {

@@ -108,10 +108,19 @@ function withPrefix({ pairs, largest, warnings }: KeyFile, prefix: Uint8Array): 
   return { pairs: all, largest: largest && moved(largest), warnings };
 }
 
-/** Only the server knows its size limit, so send it a put whose condition is never true. */
-export async function checkAccepted(client: Client, { key, value }: FilePair): Promise<void> {
+/** Only the server knows its size limit, so send it a put that is never executed. */
+export async function checkAccepted(
+  client: Client,
+  { key, value }: FilePair,
+  { overwrites }: { readonly overwrites: boolean },
+): Promise<void> {
+  const put = op.put(key, value);
+  // A condition needs the permission to read, which an import that overwrites does not.
+  const txn = overwrites
+    ? client.txn().else(put)
+    : client.txn().if(compare(key).version("<", 0)).then(put);
   try {
-    await client.txn().if(compare(key).version("<", 0)).then(op.put(key, value)).commit();
+    await txn.commit();
   } catch (cause) {
     throw new Failure(
       `cannot import key ${quoteKey(key)}: ${describeError(cause)} (0 written)`,

@@ -86,7 +86,7 @@ export function ImportCard({ session: { client } }: { readonly session: Session 
     const text = `Import ${counted(countImported(parsed), "key")}? Existing keys with the same names lose their values and their leases.`;
     if (overwrites && !(await ask({ text, verb: "overwrite" }))) return;
 
-    if (parsed.largest !== undefined) await checkAccepted(client, parsed.largest);
+    if (parsed.largest !== undefined) await checkAccepted(client, parsed.largest, { overwrites });
     for await (const { written, kept } of importPairs(client, parsed.pairs, { overwrites })) {
       setNotice(`${numberText(written)} written, ${numberText(kept)} skipped.`);
     }

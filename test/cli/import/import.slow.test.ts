@@ -9,6 +9,7 @@ import { stringify } from "yaml";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { readKeyFile } from "../../../src/admin/import/keyFile.ts";
 import { utf8Text } from "../../../src/base/bytes.ts";
+import { enableTestUsers } from "../../../src/cluster/testing/users.ts";
 import { Cluster } from "../../../src/quorlet.ts";
 import { serverEntry } from "../../support/paths.ts";
 import { ownCtl } from "../testEnvironment.ts";
@@ -204,6 +205,22 @@ test("keys with a lease are imported only if a flag says to skip or to keep them
     assert.equal((await quorlet("import - --keep-leased", text)).stdout, "1 written, 1 skipped\n");
     assert.equal((await client.get("app/lock"))?.lease, 0n);
   }
+});
+
+test("a user who may only write can import with --overwrite", async () => {
+  await using guarded = await Cluster.start({ members: 1 });
+  const users = { root: { password: "r" }, ann: { password: "a", write: ["in/"] } };
+  await guarded.asOwner((channel) => enableTestUsers(channel, users));
+  const flags = [`--endpoints=${guarded.endpoints}`, "--user=ann:a", "--dial-timeout=60s"];
+  const load = (input: string) =>
+    ownCtl({ tool: "quorlet", args: ["import", "-", "--overwrite", ...flags], input });
+
+  const tooLarge = await load(`in/a: refused\nin/large: ${"x".repeat(1_600_000)}`);
+  assert.match(tooLarge.stderr, /too large \(0 written\)/);
+  assert.equal((await load("in/a: accepted")).stdout, "1 written, 0 skipped\n");
+
+  const pair = await guarded.client({ user: "root", password: "r" }).get("in/a");
+  assert.equal(pair?.version, 1);
 });
 
 test("the output of get -w fields is rejected", async () => {
