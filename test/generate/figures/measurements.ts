@@ -36,7 +36,6 @@ export const gatewayFaults = [
 export const measurements = {
   layers: { commands: ["layers --rounds 1"] },
   headline: { commands: [headline] },
-  start: { commands: [`${headline} --only cost`] },
   "long-load": {
     commands: [
       "conditions --peer etcd --conditions local --loads small-puts --rounds 1 --duration 15s --time-limit 1s",

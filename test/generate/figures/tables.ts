@@ -130,7 +130,7 @@ function costTable(): string {
 
 function idleTable(): string {
   const cpuSeconds: Figure = ({ server }) => server && server.cpuUs / 1e6;
-  const states = read("start").filter((run) => !sendsRequests(run));
+  const states = read("headline").filter((run) => !sendsRequests(run));
   return tabulate("State", states, {
     "Duration, s": (runs) => formatBoth(runs, ({ elapsedSec }) => elapsedSec),
     "CPU time, s": (runs) => formatBoth(runs, cpuSeconds),
