@@ -77,16 +77,19 @@ test("a map of many batches yields every entry once, in each notation", async ()
   assert.deepEqual((await read(`a: &x 1\n${yaml}b: *x`)).at(-1), ["b", "1"]);
 });
 
-test("records may have other fields, and each may begin with a byte order mark", async () => {
-  for (const text of [
-    '{"key":"a","value":"1","note":"x"}\n\n{"key":"b","value":"2","note":"y"}\n',
-    '\ufeff{"key":"a","value":"1"}\r\n\ufeff{"key":"b","value":"2"}\r\n',
-  ]) {
-    assert.deepEqual(Object.fromEntries(await read(text)), { a: "1", b: "2" });
-  }
+test("concatenated exports may each begin with a byte order mark", async () => {
+  const text = '\ufeff{"key":"a","value":"1"}\r\n\ufeff{"key":"b","value":"2"}\r\n';
+  assert.deepEqual(Object.fromEntries(await read(text)), { a: "1", b: "2" });
+});
 
-  const oneMap = await read('{"key":"a","note":"x"}\n# comment\n');
-  assert.deepEqual(Object.fromEntries(oneMap), { key: "a", note: "x" });
+test("records with other fields are rejected, because their text may be base64", async () => {
+  for (const record of [
+    '{"key":"YQ==","create_revision":2,"mod_revision":2,"version":1,"value":"MQ=="}',
+    '{"key":"a","flags":0,"value":"MQ=="}',
+    '{"key":"a","value":"1","comment":"x"}',
+  ]) {
+    await assert.rejects(read(`${record}\r\n${record}\r\n`), /keep only key and value/, record);
+  }
 });
 
 test("an error in a later batch is reported with its line", async () => {
