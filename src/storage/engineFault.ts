@@ -86,7 +86,7 @@ function describeNoEngine(wanted: StoreEngine, reason: string): string {
   const { version, platform, arch } = process;
   const remedy =
     wanted === "node-lmdb"
-      ? "Set --store-engine (in a program, storeEngine) to auto, so that the store is converted for lmdb. Only a checkout with a C++ compiler has node-lmdb."
+      ? "Set --store-engine (in a program, storeEngine) to auto, which converts the store for lmdb. If init or join has stored the flag, repeat that command with the new value."
       : "Install again with optional packages (npm install --include=optional), or keep everything in memory (quorlet dev --memory; in a program, no dataDir).";
   return [
     `a data directory needs LMDB, which cannot be loaded (Node ${version}, ${platform} ${arch}): ${reason}`,
