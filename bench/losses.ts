@@ -2,7 +2,7 @@
 import { computeRatio, type Figure, figures, operationFigure } from "./pairs.ts";
 import { boundRatio, decides, type Ratio } from "./ratio.ts";
 import { digits } from "./report/table.ts";
-import { listWatchRows, unitsOf } from "./result.ts";
+import { type BenchResult, listWatchRows, unitsOf } from "./result.ts";
 import { findPeerPairs, groupByRow, type Pair, type Side, unique } from "./sides.ts";
 import { counted } from "./targets/setup.ts";
 
@@ -19,6 +19,12 @@ interface Measure {
   readonly unit: string;
   readonly figure: Figure;
 }
+
+const cpuMsMin = 200;
+
+/** Whether the run has used too little CPU time to be trusted. */
+export const isTooShort = ({ server, done }: BenchResult): boolean =>
+  server !== undefined && server.cpuUs * done < 1000 * cpuMsMin;
 
 /** @param widening the factor by which an interval must be able to grow without a change. */
 export function checkLosses(
@@ -39,7 +45,9 @@ export function checkLosses(
 
       const limit = measure.kind === "rate" ? Math.max(0, 1 - lossMax / 100) : 1 + lossMax / 100;
       const { fails, isOpen } = decideLoss(measure, ratio, limit, widening);
-      return [{ fails, isOpen, text: describeLoss(pair, measure, ratio, isOpen) }];
+      // A few very short runs can agree by chance, so their interval proves nothing.
+      const isInconclusive = isOpen || pair.flat().every(isTooShort);
+      return [{ fails, isOpen, text: describeLoss(pair, measure, ratio, isInconclusive) }];
     }),
   );
 }
@@ -86,13 +94,18 @@ function decideLoss(
   return { fails, isOpen: isBeyond(ratio.estimate) && !isSettled };
 }
 
-function describeLoss(pair: Pair, { name, unit }: Measure, ratio: Ratio, isOpen: boolean): string {
+function describeLoss(
+  pair: Pair,
+  { name, unit }: Measure,
+  ratio: Ratio,
+  isInconclusive: boolean,
+): string {
   const [[own], [peer]] = pair;
   const { estimate, interval, dividend, divisor } = ratio;
   const percent = (value: number): string => (100 * (value - 1)).toFixed(1);
 
   const rounds = counted(Math.min(pair[0].length, pair[1].length), "round");
-  const doubt = isOpen ? `inconclusive after ${rounds}: ` : "";
+  const doubt = isInconclusive ? `inconclusive after ${rounds}: ` : "";
   const change = `${percent(estimate).replace("-", "")} % ${estimate < 1 ? "less" : "more"}`;
   const range = interval ? ` (${interval.map(percent).join(" to ")} %)` : "";
   const values = `${digits(dividend)} ${unit} for ${own?.name} against ${digits(divisor)} ${unit}`;

@@ -1,6 +1,6 @@
 // Adds rounds to a comparison until its confidence intervals decide --loss-max.
 import { classifyFailure } from "./failures.ts";
-import { checkLosses } from "./losses.ts";
+import { checkLosses, isTooShort } from "./losses.ts";
 import { type BenchOptions, conditionFlags } from "./options.ts";
 import type { BenchResult, OnResult } from "./result.ts";
 import { isBuild } from "./targets/openTarget.ts";
@@ -13,8 +13,6 @@ export const roundsMax = 24;
 const setsMin = 3;
 /** Each look at the interval is another chance of an error, so an early end needs a wider one. */
 const earlyWidening = 1.5;
-/** A run with less CPU time is too short to trust. */
-const cpuMsMin = 200;
 /** A set may take longer than those before it. */
 const setTimeFactor = 1.1;
 
@@ -69,9 +67,7 @@ export async function measureUntilDecided(
     if (results.some((run) => classifyFailure(run) === "FAILED")) return;
 
     // More rounds would not make such runs trustworthy.
-    const isTooShort = results.every(
-      ({ server, done }) => (server?.cpuUs ?? 0) * done < 1000 * cpuMsMin,
-    );
-    if (sets * rounds >= 3 && (!isOpen || !hasTime || isTooShort)) return;
+    const areUnreliable = results.every((run) => run.server === undefined || isTooShort(run));
+    if (sets * rounds >= 3 && (!isOpen || !hasTime || areUnreliable)) return;
   }
 }

@@ -37,6 +37,11 @@ test("a loss of rate or latency fails if its whole interval is beyond the limit"
   }
 });
 
+test("a loss in runs that are too short to trust is called inconclusive", () => {
+  const short = withRates(0.49, 0.5, 0.51).map((run) => ({ ...run, done: 2_000 }));
+  assert.match(violations(short, limits).join(), /inconclusive after 3 rounds: 50.0 % less/);
+});
+
 test("slower watch events fail too", () => {
   const watchers = (p50: number) => ({
     operations: [{ name: "watch: k", done: 9, latencyMs: { ...latencyMs, p50 } }],
