@@ -178,7 +178,7 @@ test("a watch is either complete or cancelled with the compacted revision (#1778
   assert.equal(stream.create(spec("a", { id })), id);
 });
 
-test("in a compacted store, a start from another history gets the compaction error", () => {
+test("a start from another history gets the compaction error", () => {
   const harness = new WatchHarness();
   for (let i = 0; i < 20; i++) harness.put("a");
   const revision = harness.put("a");
@@ -190,6 +190,12 @@ test("in a compacted store, a start from another history gets the compaction err
   };
 
   assert.equal(resultOf(revision + 1e9), undefined, "the store is not compacted");
+  assert.equal(resultOf(1e13 - 1), undefined);
+  assert.equal(resultOf(1e13), 1, "a revision from the clock of a forced member");
+  assert.equal(resultOf(1e15 - 1), 1);
+  assert.equal(resultOf(1e15), undefined);
+  assert.equal(resultOf(2 ** 63), undefined);
+
   harness.compact(10);
   assert.equal(resultOf(revision + 1e9 - 1), undefined);
   assert.equal(resultOf(revision + 1e9), 10);
