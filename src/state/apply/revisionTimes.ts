@@ -15,7 +15,8 @@
 import { earliestPlausibleMs, isPlausibleTime } from "../../base/time/plausibleTime.ts";
 import { timestampIntervalMs } from "../../raft/timestamp.ts";
 import type { Engine } from "../../storage/engine.ts";
-import { clockSkewMsMax, type Span, SpanSeries, type TimedStore } from "./spanSeries.ts";
+import type { Span } from "./spanList.ts";
+import { clockSkewMsMax, SpanSeries, type TimedStore } from "./spanSeries.ts";
 
 /** With all series in use, a timestamp that precedes the newest span of each is ignored. */
 export const seriesMax = 8;
@@ -29,6 +30,13 @@ export class RevisionTimes {
       { length: seriesMax },
       (_, i) => new SpanSeries(engine, store, i === 0 ? "time" : `time-${i}`),
     );
+  }
+
+  /** The memory that grows with the retained history. */
+  get bytes(): number {
+    let bytes = 0;
+    for (const series of this.series) bytes += series.bytes;
+    return bytes;
   }
 
   /** The last timestamp that was applied since this state was opened. */

@@ -8,9 +8,11 @@
 // The newest spans have a row each. Older ones are packed, since the rows are read at every start.
 // A release without timestamps keeps these rows but does not update them. Both therefore state how
 // far they are valid.
+import { unreachable } from "../../base/assert.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { type Engine, Table } from "../../storage/engine.ts";
 import type { Store } from "../mvcc/store.ts";
+import { type Span, SpanList } from "./spanList.ts";
 
 /**
  * A timestamp up to this much before the newest span gets that span's time. An earlier one does not
@@ -23,22 +25,12 @@ export const deletedRowsMax = 2_000;
 export const packedSpans = 16;
 const spanBytes = 24;
 
-export interface Span {
-  readonly first: number;
-  readonly last: number;
-  /** The revisions were written from this time on, within the same second. */
-  readonly timeMs: number;
-}
-
 export type TimedStore = Pick<Store, "revision" | "compactedRevision" | "savedApplied" | "stage">;
 
 export class SpanSeries {
   readonly #store: TimedStore;
   readonly #name: string;
-  /** The fields of the spans, in ascending order. Arrays of numbers need 24 bytes per span. */
-  readonly #firsts: number[] = [];
-  readonly #lasts: number[] = [];
-  readonly #timesMs: number[] = [];
+  readonly #spans = new SpanList();
 
   /** Spans before this position are compacted, but still stored. */
   #start = 0;
@@ -63,11 +55,13 @@ export class SpanSeries {
     engine.scan(spanRows, (_, value) => {
       const row = new DataView(value.buffer, value.byteOffset, value.length);
       for (let at = 0; at + spanBytes <= value.length; at += spanBytes) {
-        this.#firsts.push(row.getFloat64(at));
-        this.#lasts.push(row.getFloat64(at + 8));
-        this.#timesMs.push(row.getFloat64(at + 16));
+        this.#spans.push({
+          first: row.getFloat64(at),
+          last: row.getFloat64(at + 8),
+          timeMs: row.getFloat64(at + 16),
+        });
       }
-      if (value.length > spanBytes) this.#packed = this.#firsts.length;
+      if (value.length > spanBytes) this.#packed = this.#spans.length;
       return true;
     });
 
@@ -78,17 +72,23 @@ export class SpanSeries {
     this.onCompacted();
   }
 
+  /** The memory of the spans that are not compacted. The next batches release the others. */
+  get bytes(): number {
+    const { bytes, length } = this.#spans;
+    return length === 0 ? 0 : Math.ceil((bytes * (length - this.#start)) / length);
+  }
+
   /** @returns undefined if the time is unknown. */
   timeOf(revision: number): number | undefined {
     this.#record();
-    const span = this.#spanAt(this.#firstAbove(this.#lasts, revision - 1));
+    const span = this.#spanAt(this.#spans.firstAbove("last", revision - 1, this.#start));
     return span !== undefined && span.first <= revision ? span.timeMs : undefined;
   }
 
   /** The last span that began at or before a time, and the span after it. */
   around(timeMs: number): { readonly before: Span | undefined; readonly after: Span | undefined } {
     this.#record();
-    const position = this.#firstAbove(this.#timesMs, timeMs);
+    const position = this.#spans.firstAbove("timeMs", timeMs, this.#start);
     return { before: this.#spanAt(position - 1), after: this.#spanAt(position) };
   }
 
@@ -98,7 +98,7 @@ export class SpanSeries {
    */
   onBarrier(timeMs: number | undefined): boolean {
     this.#record();
-    const newestMs = this.#spanAt(this.#timesMs.length - 1)?.timeMs ?? 0;
+    const newestMs = this.#spanAt(this.#spans.length - 1)?.timeMs ?? 0;
     const isUsable = timeMs !== undefined && timeMs >= newestMs - clockSkewMsMax;
     this.#currentMs = isUsable ? Math.max(timeMs, newestMs) : undefined;
     return isUsable;
@@ -106,7 +106,7 @@ export class SpanSeries {
 
   onCompacted(): void {
     this.#record();
-    this.#start = this.#firstAbove(this.#lasts, this.#store.compactedRevision - 1);
+    this.#start = this.#spans.firstAbove("last", this.#store.compactedRevision - 1, this.#start);
   }
 
   /** Stages the changed rows for a batch that contains the entries up to `applied`. */
@@ -124,19 +124,15 @@ export class SpanSeries {
     this.#recorded = revision;
     if (revision < first || timeMs === undefined) return;
 
-    const newest = this.#spanAt(this.#lasts.length - 1);
+    const spans = this.#spans;
+    const newest = this.#spanAt(spans.length - 1);
     const isExtended = newest?.timeMs === timeMs && newest.last === first - 1;
-    if (isExtended) {
-      this.#lasts.pop();
-    } else {
-      this.#firsts.push(first);
-      this.#timesMs.push(timeMs);
-    }
-    this.#lasts.push(revision);
+    if (isExtended) spans.replaceLast({ first: newest.first, last: revision, timeMs });
+    else spans.push({ first, last: revision, timeMs });
 
-    this.#stageRow(this.#lasts.length - 1, 1);
+    this.#stageRow(spans.length - 1, 1);
     // The newest span is never packed, because it can still be extended.
-    if (this.#lasts.length > this.#packed + packedSpans) this.#pack();
+    if (spans.length > this.#packed + packedSpans) this.#pack();
   }
 
   #pack(): void {
@@ -150,13 +146,14 @@ export class SpanSeries {
   #stageRow(position: number, count: number): void {
     const numbers: number[] = [];
     for (let at = position; at < position + count; at++) {
-      numbers.push(this.#firsts[at] ?? 0, this.#lasts[at] ?? 0, this.#timesMs[at] ?? 0);
+      const span = this.#spans.at(at) ?? unreachable("a row consists of existing spans");
+      numbers.push(span.first, span.last, span.timeMs);
     }
     const value = count === 0 ? undefined : encodeNumbers(...numbers);
 
     const key = Buffer.concat([
       Buffer.from(`${this.#name}/`),
-      encodeNumbers(this.#firsts[position] ?? 0),
+      encodeNumbers(this.#spans.at(position)?.first ?? 0),
     ]);
     this.#store.stage(Table.meta, key, value);
   }
@@ -172,27 +169,13 @@ export class SpanSeries {
     }
     if (end === 0) return;
 
-    for (const numbers of [this.#firsts, this.#lasts, this.#timesMs]) numbers.splice(0, end);
+    this.#spans.removeFirst(end);
     this.#start -= end;
     this.#packed = Math.max(0, this.#packed - end);
   }
 
   #spanAt(position: number): Span | undefined {
-    const first = this.#firsts[position];
-    if (first === undefined || position < this.#start) return undefined;
-    return { first, last: this.#lasts[position] ?? 0, timeMs: this.#timesMs[position] ?? 0 };
-  }
-
-  /** Binary search among the spans that are not compacted. */
-  #firstAbove(numbers: readonly number[], value: number): number {
-    let low = this.#start;
-    let high = numbers.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if ((numbers[middle] ?? 0) > value) high = middle;
-      else low = middle + 1;
-    }
-    return low;
+    return position < this.#start ? undefined : this.#spans.at(position);
   }
 }
 

@@ -7,6 +7,7 @@ import { encodeTimestamp } from "../../../src/raft/timestamp.ts";
 import { EntryKind } from "../../../src/raft/types.ts";
 import { Applier } from "../../../src/state/apply/applier.ts";
 import { lookUpTime, seriesMax } from "../../../src/state/apply/revisionTimes.ts";
+import { blockSpans } from "../../../src/state/apply/spanList.ts";
 import { deletedRowsMax, packedSpans } from "../../../src/state/apply/spanSeries.ts";
 import { Table } from "../../../src/storage/engine.ts";
 import { command, Machine } from "./support.ts";
@@ -196,4 +197,20 @@ test("a compaction removes the rows of earlier spans in batches, also across a r
 
   assert.equal(machine.disk.rowCount(Table.meta), rowsWithOneSpan);
   assert.equal(machine.at(lastMs), revision);
+});
+
+test("the times of a slow writer take few bytes each, which a compaction releases at once", () => {
+  const machine = new TimedMachine();
+  const spans = 10 * blockSpans;
+  const expected = Array.from({ length: spans }, (_, i) => 1_800_000_000_000 + 1_003 * i);
+  for (const timeMs of expected) machine.write(timeMs);
+  const { bytes } = machine.applier.revisionTimes;
+  assert.ok(bytes > 3 * spans && bytes < 5 * spans, `${bytes} bytes`);
+
+  machine.reopen();
+  assert.deepEqual(machine.times, expected);
+  assert.equal(machine.applier.revisionTimes.bytes, bytes);
+
+  machine.do(command.compact(machine.applier.revision));
+  assert.ok(machine.applier.revisionTimes.bytes < 5);
 });
