@@ -16,7 +16,8 @@ import type { AutoCompaction } from "./settings.ts";
 import type { SlowedClient } from "./slowedClients.ts";
 import type { Capacity } from "./store/capacity.ts";
 import type { Operation } from "./store/operations.ts";
-import type { QuotaNumbers } from "./store/quota.ts";
+import type { SpaceForecast } from "./store/space.ts";
+import type { SpaceLimit } from "./store/spaceLimits.ts";
 
 /** Values of a member at one moment. Counts start at zero with the member or with its store. */
 export interface MemberNumbers {
@@ -49,7 +50,11 @@ export interface MemberNumbers {
   readonly renewedLeases: number;
   /** Time of the member's clock. */
   readonly nowMs: number;
-  readonly quota: QuotaNumbers;
+  readonly quota: SpaceLimit;
+  /** The finite limits, beginning with the one that will be reached first. */
+  readonly spaceForecasts: readonly SpaceForecast[];
+  /** Whether this member's own disk has reached its reserve. */
+  readonly isAtDiskReserve: boolean;
   /** The retention that is in force. */
   readonly autoCompaction: AutoCompaction | undefined;
   readonly prefixQuotas: () => readonly QuotaStatus[];
@@ -117,7 +122,9 @@ export function collectMemberNumbers(components: Components, status: MemberStatu
     openDownloads: store.downloads.count,
     renewedLeases: leases.renewedCount,
     nowMs: ports.clock.nowMs(),
-    quota: maintenance.quota.numbers,
+    quota: maintenance.quota.limit,
+    spaceForecasts: maintenance.space.forecasts,
+    isAtDiskReserve: maintenance.disk.isReached,
     autoCompaction: components.effective.autoCompaction,
     prefixQuotas: () => applier.config.quotas(),
     leaseFlood: () => maintenance.capacity.leaseFlood(),

@@ -9,7 +9,7 @@ import { LoadGuard } from "../../src/admin/check/loadGuard.ts";
 import { MemberCeilings } from "../../src/admin/check/memberCeilings.ts";
 import { computeHeadroom } from "../../src/admin/check/thresholds.ts";
 import { metricValues } from "../../src/admin/metrics/metricValues.ts";
-import { diskReserveBytes } from "../../src/member/store/spaceShortage.ts";
+import { diskReserveBytes } from "../../src/member/store/spaceLimits.ts";
 import { encode, type Fields, Message } from "../../src/protocol/proto/message.ts";
 
 const scope = { prefix: Buffer.from("/app/run/"), mayCompact: false };
@@ -31,7 +31,9 @@ test("the headroom ends a tenth below the size at which a server acts", () => {
   assert.equal(headroom(`${store(100)}etcd_mvcc_db_total_size_in_bytes 950`).file, -50);
 
   const disk = `${quorlet}quorlet_disk_available_bytes{directory="store"}`;
-  assert.deepEqual(headroom(`${disk} ${diskReserveBytes + 2_000}`), { capacity: 675 });
+  const large = `${disk} ${diskReserveBytes + 2e9}`;
+  assert.deepEqual(headroom(large), { capacity: 405e6 });
+  assert.deepEqual(headroom(large, { mayCompact: true }), { capacity: 675e6 });
   assert.ok((headroom(`${disk} 0`).capacity ?? 1) < 1);
 
   const inMemory = 'quorlet_in_memory_info 1\nquorlet_memory_limit_bytes{share="index"} 1000';

@@ -2,7 +2,11 @@
 // readers, or rejecting writes. The numbers come from /metrics where possible, which needs no
 // permission.
 import { compareBytes } from "../../base/bytes.ts";
-import { shortShare, storeCapacityBytes } from "../../member/store/spaceShortage.ts";
+import {
+  compactionShares,
+  computeReserveBytes,
+  shortShare,
+} from "../../member/store/spaceLimits.ts";
 import type { Message } from "../../protocol/proto/message.ts";
 import { keyText } from "../../server/api/observers/accessFields.ts";
 import { labelValue, type MetricValues } from "../metrics/metricValues.ts";
@@ -67,15 +71,13 @@ export function computeHeadroom(reading: Reading, { prefix, mayCompact }: LoadSc
   }
 
   const diskBytes = metrics.get('quorlet_disk_available_bytes{directory="store"}');
-  if (diskBytes !== undefined || metrics.has("quorlet_in_memory_info")) {
-    const capacity = Math.max(
-      1,
-      storeCapacityBytes(fileBytes, diskBytes, indexBytesMax || Infinity),
-    );
-    headroom.set(
-      "capacity",
-      headroomBelow(shortShare * capacity, usedBytes) / (diskBytes ? copiesOnDisk : 1),
-    );
+  if (diskBytes !== undefined) {
+    const spaceBytes = fileBytes + diskBytes;
+    const capacity = Math.max(1, spaceBytes - computeReserveBytes(spaceBytes));
+    const diskShare = mayCompact ? shortShare : compactionShares.disk;
+    headroom.set("capacity", headroomBelow(diskShare * capacity, usedBytes) / copiesOnDisk);
+  } else if (metrics.has("quorlet_in_memory_info")) {
+    headroom.set("capacity", headroomBelow(shortShare * indexBytesMax, usedBytes));
   }
 
   return new Map([...headroom].filter(([, free]) => free < Infinity));

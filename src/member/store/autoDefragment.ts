@@ -1,12 +1,18 @@
-// Keeps the pages that compactions leave partly empty from raising NOSPACE. A cluster with
-// retention-min or quotas of prefixes relies on compaction for its space. Each of its members
-// therefore defragments near the store's quota, and may exceed that quota until it has finished.
+// Starts defragmentations automatically, for two purposes:
+//
+// - To return the space of a store that has become much smaller than its file (sparseStore.ts).
+// - To keep the pages that compactions leave partly empty from raising NOSPACE. A cluster with
+//   retention-min or quotas of prefixes relies on compaction for its space. Each of its members
+//   therefore defragments near the store's quota, and may exceed that quota until it has finished.
 
+import type { LogFields } from "../../base/ports.ts";
 import type { MemberContext } from "../context.ts";
 import { logTexts } from "../logTexts.ts";
 import type { Completion } from "../service.ts";
 import type { Defragment } from "./defragment.ts";
+import type { DiskLimit } from "./diskLimit.ts";
 import type { Quota } from "./quota.ts";
+import { SparseStore } from "./sparseStore.ts";
 
 /** A defragmentation may begin at this share of the store's quota. */
 const startShare = 0.9;
@@ -16,10 +22,16 @@ const changeShare = 0.05;
 const emptyBytesPerRowMax = 2_048;
 const retryMs = 600_000;
 
+interface AutoDefragmentParts {
+  readonly defragment: Pick<Defragment, "add">;
+  readonly quota: Quota;
+  readonly disk: DiskLimit;
+}
+
 export class AutoDefragment {
   readonly #context: MemberContext;
-  readonly #defragment: Pick<Defragment, "add">;
-  readonly #quota: Quota;
+  readonly #parts: AutoDefragmentParts;
+  readonly #sparseStore: SparseStore;
   /** `compactedRows` when the store last had no gaps; -Infinity if that was before this start. */
   #denseRows: number;
   #denseBytes = 0;
@@ -27,14 +39,15 @@ export class AutoDefragment {
   #isRunning = false;
   #notBeforeMs = Number.NEGATIVE_INFINITY;
 
-  constructor(context: MemberContext, defragment: Pick<Defragment, "add">, quota: Quota) {
+  constructor(context: MemberContext, parts: AutoDefragmentParts) {
     const { state } = context;
     this.#context = context;
-    this.#defragment = defragment;
-    this.#quota = quota;
+    this.#parts = parts;
+    this.#sparseStore = new SparseStore(context, parts.disk);
     this.#denseRows = state.current.store.compactedRevision > 0 ? Number.NEGATIVE_INFINITY : 0;
     state.onReplaced(() => {
       this.#denseRows = 0;
+      this.#sparseStore.reset();
     });
   }
 
@@ -42,23 +55,30 @@ export class AutoDefragment {
   check(): void {
     const { effective, state, ports } = this.#context;
     const { store } = state.current;
-    const quota = this.#quota;
+    const { quota, disk } = this.#parts;
     // The size must not be that from before a defragmentation.
     if (quota.reclaimableBytes > 0) quota.onWritten();
     quota.reclaimableBytes = 0;
 
+    const emptyBytes = emptyBytesPerRowMax * (store.counters.compactedRows - this.#denseRows);
+    const isSparse = this.#sparseStore.check(emptyBytes);
+    if (ports.clock.nowMs() < this.#notBeforeMs) return;
+    if (isSparse && !this.#isRunning) {
+      const { allocatedBytes: size, inUseBytes: used } = disk.size;
+      this.#start(logTexts.freeSpaceDefragmentation, { used, size });
+    }
+
     const { quotaBytes } = effective;
     if (!Number.isFinite(quotaBytes)) return;
-    if (ports.clock.nowMs() < this.#notBeforeMs) return;
-
-    const emptyBytes = emptyBytesPerRowMax * (store.counters.compactedRows - this.#denseRows);
     quota.reclaimableBytes = Math.min(emptyBytes, this.#compactedBytesMax(), quotaBytes);
     if (this.#isRunning || quota.reclaimableBytes === 0) return;
 
-    const { usedBytes } = quota.numbers;
+    const { usedBytes } = quota.limit;
     const hasChanged = Math.abs(usedBytes - this.#denseBytes) >= changeShare * quotaBytes;
     const startBytes = hasChanged ? startShare * quotaBytes : quotaBytes;
-    if (usedBytes >= startBytes) this.#start(usedBytes, quotaBytes);
+    if (usedBytes >= startBytes) {
+      this.#start(logTexts.automaticDefragmentation, { used: usedBytes, quota: quotaBytes });
+    }
   }
 
   /** The most that can be written between two compactions, and is expected to become free. */
@@ -73,17 +93,18 @@ export class AutoDefragment {
     return this.#limits.bytes;
   }
 
-  #start(used: number, quota: number): void {
+  #start(message: string, fields: LogFields): void {
     const { state, ports } = this.#context;
     const { store } = state.current;
     const { compactedRows } = store.counters;
     this.#isRunning = true;
-    ports.log.info(logTexts.automaticDefragmentation, { used, quota });
+    ports.log.info(message, fields);
 
     const completion: Completion<void> = {
       onResult: () => {
         this.#isRunning = false;
         if (store === state.current.store) this.#denseRows = compactedRows;
+        this.#sparseStore.reset();
         this.#denseBytes = ports.backend.engine.size().inUseBytes;
       },
       onRejected: () => {
@@ -91,7 +112,7 @@ export class AutoDefragment {
         this.#notBeforeMs = ports.clock.nowMs() + retryMs;
       },
     };
-    this.#defragment.add(completion, { isAutomatic: true });
+    this.#parts.defragment.add(completion, { isAutomatic: true });
     ports.requestTurn();
   }
 }

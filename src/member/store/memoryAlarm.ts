@@ -1,15 +1,15 @@
 // Raises the alarm NOSPACE before the index of keys outgrows the memory budget. A member that is
 // killed for its index would be killed again at every start.
 //
-// A voter whose index is full reports that to the others, and raises the alarm only if the voters
-// with space left are no majority. So a learner, or a minority with less memory, never stops the
-// writes of the cluster. It logs warnings instead, and `doctor` reports it.
+// A voter whose index is full reports that to the others, and raises the alarm only if too many
+// voters are full (fullVoters.ts). Otherwise it logs warnings, and `doctor` reports it.
 
 import type { MemberId } from "../../base/brand.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import type { Clock, Log } from "../../base/ports.ts";
-import { majorityOf } from "../../raft/quorum.ts";
 import type { Store } from "../../state/mvcc/store.ts";
+import { FullVoters, fullReportEveryMs } from "./fullVoters.ts";
+import { isReached, type SpaceLimit } from "./spaceLimits.ts";
 
 /** The memory of a lease with its deadline on the leader, and of a key's attachment to one. */
 export const leaseBytes = 256;
@@ -18,10 +18,6 @@ export const attachmentBytes = 24;
 const reusableShareMax = 0.25;
 /** A warning is logged from this share of the limit on. */
 const indexWarningShare = 0.8;
-/** A full index has space again below this share. */
-const recoveryShare = 0.9;
-const reportEveryMs = 1_000;
-const reportLifetimeMs = 5 * reportEveryMs;
 const warnEveryMs = 600_000;
 
 const remedy = "give the member more memory, or delete keys and leases and compact the history";
@@ -50,8 +46,7 @@ export class MemoryAlarm {
   /** Whether the index has reached its limit. The alarm must not end meanwhile. */
   isFull = false;
   readonly #parts: MemoryAlarmParts;
-  /** When each voter last reported a full index. */
-  readonly #reportsMs = new Map<MemberId, number>();
+  readonly #fullVoters: FullVoters;
   #reportedMs = Number.NEGATIVE_INFINITY;
   #warnedMs = Number.NEGATIVE_INFINITY;
   #isRaising = false;
@@ -60,7 +55,12 @@ export class MemoryAlarm {
 
   constructor(parts: MemoryAlarmParts) {
     this.#parts = parts;
-    this.isFull = this.chargedBytes >= parts.bytesMax();
+    this.#fullVoters = new FullVoters(parts.self, parts.clock);
+    this.isFull = isReached(this.limit, false);
+  }
+
+  get limit(): SpaceLimit {
+    return { name: "index", bytes: this.#parts.bytesMax(), usedBytes: this.chargedBytes };
   }
 
   /** The memory that is allocated for the index, the leases and the users. */
@@ -86,20 +86,19 @@ export class MemoryAlarm {
   }
 
   onReport(from: MemberId): void {
-    this.#reportsMs.set(from, this.#parts.clock.nowMs());
+    this.#fullVoters.onReport(from, true);
     this.check();
   }
 
   /** Call it with each tick, and when the store has been written. */
   check(): void {
-    const { bytesMax, clock, log, isRaised, onRecovered } = this.#parts;
-    const used = this.chargedBytes;
-    const limit = bytesMax();
+    const { clock, log, isRaised, onRecovered } = this.#parts;
+    const index = this.limit;
+    const { bytes: limit, usedBytes: used } = index;
     const wasFull = this.isFull;
     this.#parts.state().store.rows.largeRows.setSpareBytes((limit - this.usedBytes) / 2);
 
-    const fullBytes = wasFull ? recoveryShare * limit : limit;
-    this.isFull = used >= fullBytes;
+    this.isFull = isReached(index, wasFull);
     if (wasFull !== this.isFull) this.#warnedMs = Number.NEGATIVE_INFINITY;
     if (wasFull && !this.isFull) {
       log.info("the index of keys is within the memory budget again", { used, limit });
@@ -145,16 +144,12 @@ export class MemoryAlarm {
     const voters = this.#parts.voters();
     if (!voters.includes(self)) return;
 
-    const others = voters.filter((id) => id !== self);
-    if (nowMs - this.#reportedMs >= reportEveryMs) {
+    if (nowMs - this.#reportedMs >= fullReportEveryMs) {
       this.#reportedMs = nowMs;
-      for (const id of others) report(id);
+      for (const id of voters.filter((voter) => voter !== self)) report(id);
     }
 
-    const withSpace = others.filter(
-      (id) => nowMs - (this.#reportsMs.get(id) ?? Number.NEGATIVE_INFINITY) > reportLifetimeMs,
-    );
-    if (withSpace.length >= majorityOf(voters.length) || this.#isRaising || isRaised()) return;
+    if (!this.#fullVoters.mustStopWrites(voters, true) || this.#isRaising || isRaised()) return;
 
     this.#isRaising = true;
     raise((error) => {

@@ -5,15 +5,10 @@
 import type { MemberId } from "../../base/brand.ts";
 import { type EtcdError, errNoSpace } from "../../base/errors.ts";
 import type { Clock, Log } from "../../base/ports.ts";
-import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
 import type { QuotaSettings } from "../settings.ts";
-import { Growth, sampleIntervalMs } from "./growth.ts";
+import { sampleIntervalMs } from "./growth.ts";
+import { isReached, type SpaceLimit } from "./spaceLimits.ts";
 
-/**
- * The alarm ends when less than this share of the quota is used. The margin keeps the member from
- * raising it again at once.
- */
-const recoveryShare = 0.9;
 /**
  * etcd's default quota. Without a quota, a warning is logged when the store reaches this size, and
  * each time it doubles.
@@ -21,8 +16,6 @@ const recoveryShare = 0.9;
 const sizeWarningBytes = 2 ** 31;
 /** How many calls may wait until the alarm is active. More are rejected at once. */
 export const rejectedMax = 10_000;
-/** How long before the quota is reached a warning is logged. */
-const forecastSec = 3_600;
 
 export interface QuotaParts {
   readonly self: MemberId;
@@ -48,20 +41,11 @@ export interface QuotaParts {
   ) => void;
 }
 
-export interface QuotaNumbers {
-  readonly bytes: number;
-  readonly usedBytes: number;
-  /** Seconds until the store reaches its quota at the current rate; Infinity if it does not. */
-  readonly secondsLeft: number;
-}
-
 export class Quota {
   /** Up to this many used bytes will soon be free, and so reject no write (autoDefragment.ts). */
   reclaimableBytes = 0;
   readonly #settings: QuotaSettings;
   readonly #parts: QuotaParts;
-  readonly #warnings: RateLimitedLog;
-  readonly #growth = new Growth();
 
   #storeBytes: number;
   #lastCheckMs: number;
@@ -75,16 +59,13 @@ export class Quota {
   constructor(settings: QuotaSettings, parts: QuotaParts) {
     this.#settings = settings;
     this.#parts = parts;
-    this.#warnings = new RateLimitedLog(parts.log, parts.clock);
     this.#storeBytes = parts.storeBytes();
     this.#lastCheckMs = parts.clock.nowMs();
-    this.#growth.note(this.#lastCheckMs, this.#storeBytes);
     this.#isAlarmOutdated = !this.#hasQuota && this.#clearsAutomatically && this.#isRaised;
   }
 
-  get numbers(): QuotaNumbers {
-    const { bytes } = this.#settings;
-    return { bytes, usedBytes: this.#usedBytes, secondsLeft: this.#growth.secondsUntil(bytes) };
+  get limit(): SpaceLimit {
+    return { name: "quota", bytes: this.#settings.bytes, usedBytes: this.#usedBytes };
   }
 
   /** Whether the store has space for a request of `bytes`. */
@@ -154,7 +135,7 @@ export class Quota {
   }
 
   get #isBelowRecoveryShare(): boolean {
-    return this.#usedBytes < recoveryShare * this.#settings.bytes;
+    return !isReached(this.limit, true);
   }
 
   get #clearsAutomatically(): boolean {
@@ -202,28 +183,13 @@ export class Quota {
   #check(nowMs: number): void {
     this.#lastCheckMs = nowMs;
     this.#storeBytes = this.#parts.storeBytes();
-    const usedBytes = this.#usedBytes;
-    this.#growth.note(nowMs, usedBytes);
-
-    if (this.#hasQuota) this.#forecast(this.#settings.bytes, usedBytes);
-    else this.#warnAboutSize(usedBytes);
+    if (!this.#hasQuota) this.#warnAboutSize(this.#usedBytes);
   }
 
   #warnAboutSize(usedBytes: number): void {
     if (usedBytes < this.#sizeWarningBytes) return;
     while (this.#sizeWarningBytes <= usedBytes) this.#sizeWarningBytes *= 2;
     this.#parts.log.warn("the database is growing, and --quota-backend-bytes does not limit it", {
-      used: usedBytes,
-    });
-  }
-
-  #forecast(bytes: number, usedBytes: number): void {
-    const secondsLeft = this.#growth.secondsUntil(bytes);
-    if (secondsLeft > forecastSec || !this.hasSpace(0)) return;
-
-    this.#warnings.warn("forecast", "at this rate the database reaches its quota within the hour", {
-      in: `${Math.ceil(secondsLeft / 60)}m`,
-      quota: bytes,
       used: usedBytes,
     });
   }

@@ -1,7 +1,6 @@
 // Metrics for the space on the file systems of a member's log and store.
-import { statfs } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
-import { computeFileSystemSpace } from "../../storage/fileSystemSpace.ts";
+import { measureFileSystem } from "../../storage/fileSystemSpace.ts";
 import type { MetricsText, Series } from "./text.ts";
 
 /** A disk that hangs must not prevent the scrape, which then reports the previous values. */
@@ -36,9 +35,8 @@ export class DiskUsage {
   async #read(): Promise<void> {
     const usages: DirectoryUsage[] = [];
     for (const directory of ["log", "store"] as const) {
-      const stats = await statfs(this.#paths[directory]).catch(() => undefined);
-      if (!stats?.blocks) continue;
-      usages.push({ directory, ...computeFileSystemSpace(stats) });
+      const space = await measureFileSystem(this.#paths[directory]);
+      if (space !== undefined) usages.push({ directory, ...space });
     }
     this.latest = usages;
     this.#measuring = undefined;

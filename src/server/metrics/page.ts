@@ -415,8 +415,8 @@ function writeQuorletFamilies(text: MetricsText, numbers: MemberNumbers): void {
   );
   text.gauge(
     "quorlet_quota_reached_seconds",
-    "Seconds until the quota is reached, estimated from the growth in the last 15 minutes.",
-    numbers.quota.secondsLeft,
+    "Seconds until the store reaches its quota or the limit of its index or disk, whichever comes first. It is estimated from the growth in the last 15 minutes.",
+    numbers.spaceForecasts[0]?.secondsLeft ?? Infinity,
   );
 
   text.gauge(

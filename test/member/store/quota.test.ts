@@ -159,30 +159,6 @@ test("the NOSPACE alarm of a removed member is also cleared without a quota", ()
   assert.deepEqual(fixture.holds(0).raised, []);
 });
 
-test("a member logs a rate-limited warning an hour before it expects to reach the quota", () => {
-  const fixture = new Fixture(100_000);
-  const grow = ({ minutes, bytesEach }: { minutes: number; bytesEach: number }): void => {
-    for (let step = 0; step < 4 * minutes; step++) {
-      fixture.nowMs += 15_000;
-      fixture.holds(fixture.storeBytes + bytesEach / 4);
-    }
-  };
-
-  grow({ minutes: 20, bytesEach: 1_000 });
-  assert.equal(fixture.quota.numbers.secondsLeft, 80 * 60);
-  assert.deepEqual(fixture.text, []);
-
-  grow({ minutes: 21, bytesEach: 1_000 });
-  assert.equal(Math.round(fixture.quota.numbers.secondsLeft), 59 * 60);
-  assert.equal(fixture.text.length, 1);
-
-  grow({ minutes: 10, bytesEach: 1_000 });
-  assert.equal(fixture.text.length, 2, "again after 10 minutes");
-
-  grow({ minutes: 15, bytesEach: 0 });
-  assert.equal(fixture.quota.numbers.secondsLeft, Number.POSITIVE_INFINITY);
-});
-
 test("restarting without a quota clears the member's NOSPACE alarm, but not one raised later", () => {
   const none = Number.POSITIVE_INFINITY;
   const fixture = new Fixture(none, {}, [self, MemberId(2n)]).holds(1);

@@ -23,7 +23,7 @@ export const memoryMutants: readonly Mutant[] = [
     name: "a full index never has space again",
     trap,
     file: "src/member/store/memoryAlarm.ts",
-    find: "this.isFull = used >= fullBytes;",
+    find: "this.isFull = isReached(index, wasFull);",
     replace: "this.isFull ||= used >= limit;",
   },
   {

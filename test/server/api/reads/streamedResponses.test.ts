@@ -5,6 +5,7 @@ import { type TestContext, test } from "node:test";
 import { type EtcdError, errTimeout, StatusCode } from "../../../../src/base/errors.ts";
 import { defaultTiming } from "../../../../src/member/events.ts";
 import { LongReads } from "../../../../src/member/reads/longReads.ts";
+import { DiskLimit } from "../../../../src/member/store/diskLimit.ts";
 import { compactionDelayMsMax } from "../../../../src/member/store/historyTasks.ts";
 import { MemoryAlarm } from "../../../../src/member/store/memoryAlarm.ts";
 import { quotaRequest, settingRequest } from "../../../../src/protocol/proto/configCodec.ts";
@@ -15,7 +16,6 @@ import { openHttpFrontend } from "../../../../src/server/listener/httpFrontend.t
 import { Listener } from "../../../../src/server/listener/listener.ts";
 import { CommandKind } from "../../../../src/state/apply/command.ts";
 import { defaultReadBounds } from "../../../../src/state/read/readBounds.ts";
-import { MemoryBackend } from "../../../../src/storage/memory/memoryBackend.ts";
 import { propose } from "../../../member/support.ts";
 import { grpcMessage } from "../../../protocol/http2/rawPeer.ts";
 import { turnsUntil } from "../../../support/turns.ts";
@@ -24,12 +24,19 @@ import { type CallState, LocalServer, message } from "../localServer.ts";
 const kv = "/etcdserverpb.KV";
 const keyCount = 40;
 const valueBytes = 100_000;
+const freeBytes = 2 ** 40;
 const delayTicks = compactionDelayMsMax / defaultTiming.tickMs;
 
 async function filledServer(): Promise<LocalServer> {
   const readBounds = { ...defaultReadBounds, singleStepKeysMax: 10 };
   const memoryLimits = { keptResponseBytes: valueBytes };
-  const server = new LocalServer({ thresholds: { readBounds, memoryLimits } });
+  const server = new LocalServer({
+    thresholds: { readBounds, memoryLimits },
+    diskOf: () => ({
+      id: 1,
+      measure: (done) => done({ storeBytes: freeBytes, logBytes: freeBytes }),
+    }),
+  });
   for (let i = 0; i < keyCount; i++) {
     server.call("a", `${kv}/Put`, message(`k${i}`, "v".repeat(valueBytes)));
   }
@@ -150,10 +157,8 @@ const needs: Readonly<Record<string, (server: LocalServer, t: TestContext) => un
   "a nearly full prefix": (server) => setQuota(server, "k", 5e6),
   "a new quota of a prefix": (server) => setQuota(server, "other", 1e9),
   "a full index": (_, t) => t.mock.getter(MemoryAlarm.prototype, "chargedBytes", () => Infinity),
-  "a nearly full disk": (_, t) => {
-    Object.assign(MemoryBackend.prototype, { freeBytes: () => 1e6 });
-    t.after(() => Reflect.deleteProperty(MemoryBackend.prototype, "freeBytes"));
-  },
+  "a nearly full disk": (_, t) =>
+    t.mock.getter(DiskLimit.prototype, "usedBytes", () => 0.8 * freeBytes),
 };
 
 for (const [need, cause] of Object.entries(needs)) {

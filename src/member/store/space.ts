@@ -1,0 +1,141 @@
+// Compares a member's data with all of its limits: the quota, the index, and the disk or the
+// memory. It says whether space is short, and predicts when each limit will be reached.
+
+import { AlarmKind } from "../../protocol/proto/maintenanceCodec.ts";
+import type { MemberContext } from "../context.ts";
+import type { DiskLimit } from "./diskLimit.ts";
+import { Growth, sampleIntervalMs } from "./growth.ts";
+import type { LogRoom } from "./logCompaction.ts";
+import type { MemoryAlarm } from "./memoryAlarm.ts";
+import { isPrefixShort, isShort, type SpaceLimit, type SpaceLimitName } from "./spaceLimits.ts";
+import type { StoreSpace } from "./storeMaintenance.ts";
+
+/** A row can leave more than half of its pages unused. */
+const paddingPerByteMax = 2;
+/** How long before a limit is reached a warning is logged. */
+const forecastSec = 3_600;
+
+const limitTexts: Readonly<Record<SpaceLimitName, string>> = {
+  quota: "its quota",
+  index: "the memory limit of its index",
+  disk: "the reserve of its disk",
+  memory: "its share of the memory budget",
+};
+
+export interface SpaceForecast extends SpaceLimit {
+  /** Seconds until the limit is reached at the current rate; Infinity if it will not be. */
+  readonly secondsLeft: number;
+}
+
+interface SpaceParts {
+  readonly memory: MemoryAlarm;
+  readonly disk: DiskLimit;
+}
+
+export class Space implements StoreSpace {
+  readonly #context: MemberContext;
+  readonly #parts: SpaceParts;
+  readonly #growths: Readonly<Record<SpaceLimitName, Growth>> = {
+    quota: new Growth(),
+    index: new Growth(),
+    disk: new Growth(),
+    memory: new Growth(),
+  };
+  #sampledMs = -Infinity;
+  /** The last result of `mayBeShort`, and the applied index for which it holds. */
+  #lastCheck = { applied: -1, mayBeShort: false };
+
+  constructor(context: MemberContext, parts: SpaceParts) {
+    this.#context = context;
+    this.#parts = parts;
+  }
+
+  /** The limits, as they decide how much history is kept. */
+  get historyLimits(): readonly SpaceLimit[] {
+    return this.#listLimits(this.#parts.disk.historyLimit);
+  }
+
+  /** Those limits that are finite, beginning with the one that will be reached first. */
+  get forecasts(): readonly SpaceForecast[] {
+    const { disk } = this.#parts;
+    const forecasts = this.#listLimits(disk)
+      .filter(({ bytes }) => Number.isFinite(bytes))
+      .map(({ name, bytes, usedBytes }) => {
+        // The stores on one disk grow at the same rate.
+        const stores = name === "disk" ? disk.sharingMembers.length : 1;
+        const secondsLeft = this.#growths[name].secondsUntil(bytes) / stores;
+        return { name, bytes, usedBytes, secondsLeft };
+      });
+    return forecasts.sort((a, b) => a.secondsLeft - b.secondsLeft);
+  }
+
+  /** Whether history takes space that is needed. */
+  get isShort(): boolean {
+    return this.#isShortWith(0);
+  }
+
+  /** The result is cached: the writer asks in every turn, and there may be thousands of prefixes. */
+  get mayBeShort(): boolean {
+    const { applied, unflushedBytes } = this.#context.state.current;
+    if (applied !== this.#lastCheck.applied) {
+      const mayBeShort = this.#isShortWith(paddingPerByteMax * unflushedBytes);
+      this.#lastCheck = { applied, mayBeShort };
+    }
+    return this.#lastCheck.mayBeShort;
+  }
+
+  get isExhausted(): boolean {
+    const { alarms } = this.#context.state.current;
+    return alarms.list(AlarmKind.noSpace).length > 0 || this.#parts.disk.rejectsWrites;
+  }
+
+  get fileBytesMax(): number {
+    return Math.min(this.#context.effective.quotaBytes, this.#parts.disk.bytes);
+  }
+
+  get logRoom(): LogRoom {
+    return this.#parts.disk.logRoom;
+  }
+
+  tick(): void {
+    const { ports, rateLimitedLog } = this.#context;
+    const nowMs = ports.clock.nowMs();
+    if (nowMs - this.#sampledMs < sampleIntervalMs) return;
+
+    this.#sampledMs = nowMs;
+    for (const { name, usedBytes } of this.#listLimits(this.#parts.disk)) {
+      this.#growths[name].note(nowMs, usedBytes);
+    }
+
+    const [first] = this.forecasts;
+    if (first === undefined || first.secondsLeft > forecastSec || first.secondsLeft === 0) return;
+    const message = `at this rate the database reaches ${limitTexts[first.name]} within the hour`;
+    rateLimitedLog.warn("forecast", message, {
+      in: `${Math.ceil(first.secondsLeft / 60)}m`,
+      [first.name === "quota" ? "quota" : "limit"]: first.bytes,
+      used: first.usedBytes,
+    });
+  }
+
+  #listLimits(diskLimit: SpaceLimit): readonly SpaceLimit[] {
+    const { ports, effective } = this.#context;
+    const { memory, disk } = this.#parts;
+    const { usedBytes } = disk;
+    const index = memory.limit;
+    return [
+      { name: "quota", bytes: effective.quotaBytes, usedBytes },
+      index,
+      ports.disk === undefined ? { name: "memory", bytes: index.bytes, usedBytes } : diskLimit,
+    ];
+  }
+
+  /** @param paddingBytes what the store may grow by, beyond the size of the applied changes. */
+  #isShortWith(paddingBytes: number): boolean {
+    if (this.isExhausted || this.#context.state.current.store.quotas.all.some(isPrefixShort)) {
+      return true;
+    }
+    return this.#listLimits(this.#parts.disk).some((limit) =>
+      isShort(limit, limit.name === "index" ? 0 : paddingBytes),
+    );
+  }
+}

@@ -1,0 +1,36 @@
+// Lets a member measure the free space of its disks.
+
+import { statSync } from "node:fs";
+import { hostname } from "node:os";
+import { crc32c } from "../../base/crc.ts";
+import type { DiskPort, FreeSpace } from "../../member/ports.ts";
+import { measureFileSystem } from "../../storage/fileSystemSpace.ts";
+
+interface Folders {
+  readonly store: string;
+  readonly log: string;
+}
+
+export function createDiskPort(folders: Folders, isEnding: () => boolean): DiskPort {
+  return {
+    // Containers have their own host names, so each of them keeps only its own reserve.
+    id: crc32c(Buffer.from(`${hostname()} ${statSync(folders.store).dev}`)),
+    measure: (done) => {
+      const report = (free: FreeSpace): void => {
+        if (!isEnding()) done(free);
+      };
+      // Outside the promise, an error that `done` throws is an uncaught exception.
+      void measure(folders).then((free) => process.nextTick(report, free));
+    },
+  };
+}
+
+/** One call at a time, so that a disk that hangs occupies only one thread of the pool. */
+async function measure(folders: Folders): Promise<FreeSpace> {
+  const store = await measureFileSystem(folders.store);
+  const log = await measureFileSystem(folders.log);
+  return {
+    storeBytes: store?.availableBytes ?? Infinity,
+    logBytes: log?.availableBytes ?? Infinity,
+  };
+}

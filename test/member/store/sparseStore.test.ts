@@ -1,0 +1,58 @@
+// A member returns the free pages of its store to the disk.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { logTexts } from "../../../src/member/logTexts.ts";
+import { compact } from "../support.ts";
+import { disksOf, hourTicks, kib, SizedCluster } from "./sizedDisks.ts";
+
+const startTimes = (sized: SizedCluster): readonly number[] =>
+  sized.findTimes(logTexts.freeSpaceDefragmentation);
+
+function writeAndCompact(sized: SizedCluster, count: number): void {
+  assert.equal(sized.writeUpTo(count), count);
+  assert.equal(sized.finish(compact(sized.leader, sized.revision), 20), "compact");
+}
+
+test("members return free space after an hour, one after another", () => {
+  const sized = new SizedCluster(disksOf(9_000, 9_000, 9_000));
+  writeAndCompact(sized, 50);
+  sized.cluster.tick(hourTicks - 40);
+  assert.deepEqual(startTimes(sized), []);
+
+  sized.cluster.tick(hourTicks);
+  const times = startTimes(sized);
+  assert.equal(times.length, 3);
+  assert.ok((times[2] ?? 0) > (times[0] ?? 0));
+  for (const id of sized.cluster.ids) assert.ok(sized.freeBytes(id) > 8_980 * kib);
+});
+
+test("a small gain causes no defragmentation", () => {
+  const sized = new SizedCluster(disksOf(9_000));
+  writeAndCompact(sized, 20);
+  sized.cluster.tick(3 * hourTicks);
+  assert.deepEqual(startTimes(sized), []);
+});
+
+test("a store that grows back between regular compactions keeps its file", () => {
+  const sized = new SizedCluster(disksOf(9_000));
+  const runDay = (): void => {
+    sized.cluster.tick(4 * hourTicks);
+    writeAndCompact(sized, 50);
+  };
+
+  // The first compaction does not show that further ones will follow.
+  runDay();
+  runDay();
+  assert.equal(startTimes(sized).length, 1);
+
+  for (let day = 0; day < 3; day++) runDay();
+  assert.equal(startTimes(sized).length, 1);
+});
+
+test("on a nearly full disk, a member returns free space at once", () => {
+  const sized = new SizedCluster(disksOf(300));
+  writeAndCompact(sized, 50);
+  sized.cluster.tick(20);
+  assert.equal(startTimes(sized).length, 1);
+  assert.ok(sized.freeBytes(sized.leader.id) > 280 * kib);
+});
