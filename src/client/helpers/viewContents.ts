@@ -3,6 +3,7 @@ import { fromLatin1, toLatin1, utf8Bytes, utf8Text } from "../../base/bytes.ts";
 import type { Codec } from "../codecs/codec.ts";
 import { quoteKey } from "../kv/requests.ts";
 import type { KeyValue } from "../kv/results.ts";
+import { pauseIfDue } from "../timeSlice.ts";
 import type { WatchEvent } from "../watch/watchEvent.ts";
 
 /** The change of one key of a view. */
@@ -28,7 +29,7 @@ export class ViewContents<T> {
   readonly #codec: Pick<Codec<T>, "decode">;
   readonly #onInvalid: (error: unknown) => void;
   /** All keys, including the invalid ones, without the prefix. Latin-1 sorts in byte order. */
-  readonly #stored = new Map<string, Stored>();
+  #stored = new Map<string, Stored>();
   #values = new Map<string, T>();
   #isSorted = true;
 
@@ -67,22 +68,82 @@ export class ViewContents<T> {
     return this.#values.has(key) ? this.#stored.get(encodeKey(key))?.revision : undefined;
   }
 
-  /** @param isSnapshot whether the events replace the contents. */
-  apply(events: readonly WatchEvent[], isSnapshot: boolean): ViewChange<T>[] {
-    const deleted = new Set(isSnapshot ? this.#stored.keys() : []);
-    const changes: (ViewChange<T> | undefined)[] = [];
+  /**
+   * Decodes events in slices, so that leases are renewed meanwhile. The contents do not change yet,
+   * and nothing else may be applied until the result is called or dropped.
+   * @param isSnapshot whether the events replace the contents. They must then be in key order.
+   * @returns a function that applies all events at once.
+   */
+  async prepare(
+    events: readonly WatchEvent[],
+    isSnapshot: boolean,
+    signal: AbortSignal,
+  ): Promise<() => ViewChange<T>[]> {
+    const draft = new ViewContents(this.#prefixBytes, this.#codec, this.#onInvalid);
+    const deleted = new Set<string>();
+    const changes: ViewChange<T>[] = [];
+
     for (const { kind, pair } of events) {
+      const paused = pauseIfDue();
+      if (paused !== undefined) await paused.then(() => signal.throwIfAborted());
+
       const id = toLatin1(pair.key.subarray(this.#prefixBytes));
       if (kind === "delete") {
         deleted.add(id);
       } else {
         deleted.delete(id);
-        changes.push(this.#put(id, pair));
+        draft.#copyFrom(this, id);
+        const change = draft.#put(id, pair);
+        if (change !== undefined) changes.push(change);
       }
     }
 
-    for (const id of deleted) changes.push(this.#delete(id));
-    return changes.filter((change) => change !== undefined);
+    for (const id of isSnapshot ? this.#stored.keys() : deleted) {
+      const paused = pauseIfDue();
+      if (paused !== undefined) await paused.then(() => signal.throwIfAborted());
+      if (isSnapshot && draft.#stored.has(id)) continue;
+
+      draft.#copyFrom(this, id);
+      const change = draft.#delete(id);
+      if (change !== undefined) changes.push(change);
+    }
+
+    return () => {
+      if (isSnapshot) this.#replaceWith(draft);
+      else this.#merge(draft, deleted, changes);
+      return changes;
+    };
+  }
+
+  /** Gives a draft the current state of a key, unless it already has a later one. */
+  #copyFrom(source: ViewContents<T>, id: string): void {
+    const stored = source.#stored.get(id);
+    if (stored === undefined || this.#stored.has(id)) return;
+
+    this.#stored.set(id, stored);
+    const key = decodeKey(id);
+    if (key === undefined || !source.#values.has(key)) return;
+    this.#values.set(key, source.#values.get(key) as T);
+  }
+
+  #replaceWith(draft: ViewContents<T>): void {
+    this.#stored = draft.#stored;
+    this.#values = draft.#values;
+    this.#isSorted = true;
+  }
+
+  #merge(draft: ViewContents<T>, deleted: Set<string>, changes: readonly ViewChange<T>[]): void {
+    for (const [id, stored] of draft.#stored) this.#stored.set(id, stored);
+    for (const id of deleted) this.#stored.delete(id);
+
+    for (const { key, value } of changes) {
+      if (draft.#values.has(key)) {
+        this.#isSorted &&= this.#values.has(key);
+        this.#values.set(key, value as T);
+      } else {
+        this.#values.delete(key);
+      }
+    }
   }
 
   #put(id: string, pair: KeyValue): ViewChange<T> | undefined {
@@ -98,7 +159,6 @@ export class ViewContents<T> {
       const key = decodeKey(id);
       if (key === undefined) throw new TypeError(`key ${quoteKey(pair.key)} must be valid UTF-8`);
       const change = { key, value: pair.as(this.#codec), previous: this.#values.get(key) };
-      this.#isSorted &&= this.#values.has(key);
       this.#values.set(key, change.value);
       this.#stored.set(id, valid);
       return change;
@@ -118,14 +178,15 @@ export class ViewContents<T> {
   }
 }
 
-/**
- * Returns the key's bytes as Latin-1. Sorting calls this for every key, so ASCII has a fast path.
- */
-const encodeKey = (name: string): string =>
-  /[^ -~]/.test(name) ? toLatin1(utf8Bytes(name)) : name;
+/** Sorting and loading convert every key, so printable ASCII has a fast path. */
+const isAscii = (text: string): boolean => !/[^ -~]/.test(text);
+
+/** Returns the key's bytes as Latin-1. */
+const encodeKey = (name: string): string => (isAscii(name) ? name : toLatin1(utf8Bytes(name)));
 
 /** @returns undefined for a binary key, whose text could equal that of another key. */
 function decodeKey(id: string): string | undefined {
+  if (isAscii(id)) return id;
   const name = utf8Text(fromLatin1(id));
   return encodeKey(name) === id ? name : undefined;
 }
