@@ -22,7 +22,7 @@ import { decodeMessage, encodeMessage } from "../support/messages.ts";
 import { BusyProgram } from "./simulator/busy/busyProgram.ts";
 import { type Outsider, patient } from "./simulator/busy/context.ts";
 import { History } from "./simulator/busy/history.ts";
-import { loadNames } from "./simulator/busy/loads.ts";
+import { loads } from "./simulator/busy/loads.ts";
 import { Observer } from "./simulator/busy/observer.ts";
 
 const seed = Number(process.env.QUORLET_SEED ?? Math.floor(Math.random() * 2 ** 31));
@@ -157,7 +157,9 @@ async function runBusyProgram(t: TestContext, dial: Dial): Promise<void> {
   };
 
   await check(program.start());
-  for (const load of loadNames) await t.test(load, () => check(program.runRound(load)));
+  for (const [name, load] of Object.entries(loads)) {
+    await t.test(name, () => check(program.runRound(name, load)));
+  }
   await check(program.finish());
 }
 

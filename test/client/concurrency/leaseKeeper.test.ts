@@ -1,6 +1,7 @@
 // A client must never believe that its lease lasts longer than the server does.
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { errNoLeader, errPermissionDenied } from "../../../src/base/errors.ts";
 import { LeaseKeeper } from "../../../src/client/concurrency/leaseKeeper.ts";
 import type {
@@ -19,6 +20,7 @@ import { turnsUntil } from "../../support/turns.ts";
 function mockClock(t: TestContext, stepMs = 100): (endMs: number) => void {
   let nowMs = 0;
   t.mock.method(realTime, "nowMs", () => nowMs);
+  t.mock.method(realTime, "wallMs", () => nowMs);
   t.mock.timers.enable({ apis: ["setTimeout"] });
   t.mock.method(realTime, "start", setTimeout);
   t.mock.method(realTime, "stop", clearTimeout);
@@ -156,29 +158,37 @@ test("a lease that may not be renewed does not end the other leases", async (t) 
   keeper.close();
 });
 
-/** A channel to a member that grants leases with a TTL of 9 seconds. */
+/** A channel to a member that grants all leases with the same TTL. */
 class FakeChannel implements Channel {
   closed = false;
-  /** Whether the program's own traffic delays the responses to keep-alives. */
+  ttl = 9n;
+  /** The time that each response to a keep-alive takes. */
+  delayMs = 0;
+  /** The `delayMs` of new bypasses. */
+  bypassDelayMs = 0;
+  keepAliveCount = 0;
+  /** Whether the program's own traffic delays responses: by `delayMs`, or else until it ends. */
   isCongested = false;
   readonly bypasses: FakeChannel[] = [];
   #listener: ChannelListener | undefined;
   #lastId = 0n;
-  readonly #unanswered: (() => void)[] = [];
+  readonly #unanswered: { readonly sentMs: number; respond(): void }[] = [];
 
   async unary(path: string): Promise<Uint8Array> {
     if (path.endsWith("/LeaseGrant")) this.#lastId++;
-    const lease = { ID: this.#lastId, TTL: 9n };
+    const lease = { ID: this.#lastId, TTL: this.ttl };
     return path.endsWith("/LeaseTimeToLive")
-      ? encode("etcdserverpb.LeaseTimeToLiveResponse", { ...lease, grantedTTL: 9n })
+      ? encode("etcdserverpb.LeaseTimeToLiveResponse", { ...lease, grantedTTL: this.ttl })
       : encode("etcdserverpb.LeaseGrantResponse", lease);
   }
 
   stream(_path: string, reader: StreamReader): ClientStream {
     const send = (message: Uint8Array): void => {
       const { id } = parsed(decodeLeaseIdRequest(message));
-      const response = encode("etcdserverpb.LeaseKeepAliveResponse", { ID: id, TTL: 9n });
-      this.#unanswered.push(() => reader.onMessage(response));
+      const response = encode("etcdserverpb.LeaseKeepAliveResponse", { ID: id, TTL: this.ttl });
+      const respond = (): void => reader.onMessage(response);
+      this.keepAliveCount++;
+      this.#unanswered.push({ sentMs: realTime.nowMs(), respond });
     };
     return { send, halfClose() {}, cancel() {}, pause() {}, resume() {} };
   }
@@ -190,6 +200,8 @@ class FakeChannel implements Channel {
   openBypass(): Channel | undefined {
     if (!this.isCongested) return undefined;
     const bypass = new FakeChannel();
+    bypass.ttl = this.ttl;
+    bypass.delayMs = this.bypassDelayMs;
     this.bypasses.push(bypass);
     return bypass;
   }
@@ -197,8 +209,10 @@ class FakeChannel implements Channel {
   respond(): void {
     this.#listener?.onCheck?.(this.isCongested);
     for (const bypass of this.bypasses) bypass.respond();
-    if (this.isCongested) return;
-    for (const respond of this.#unanswered.splice(0)) respond();
+    if (this.isCongested && this.delayMs === 0) return;
+
+    const due = this.#unanswered.filter(({ sentMs }) => sentMs + this.delayMs <= realTime.nowMs());
+    for (const { respond } of this.#unanswered.splice(0, due.length)) respond();
   }
 
   close(): void {
@@ -295,3 +309,155 @@ test("congestion opens the second connection before a renewal is due only for a 
   runUntil(2_900);
   assert.equal(channel.bypasses[0]?.closed, true);
 });
+
+const never = Number.POSITIVE_INFINITY;
+
+/** Starts a keeper with the lease of a lock. */
+async function hold(t: TestContext, ttl: number) {
+  const channel = new FakeChannel();
+  channel.ttl = BigInt(ttl);
+  const runUntil = startRun(t, channel);
+  const routes: Channel[] = [];
+  const keeper = new LeaseKeeper(channel, { onRoute: (route) => routes.push(route) });
+  t.after(() => keeper.close());
+
+  const lease = await keeper.grant({ ttl });
+  lease.dependents.add({ onLost() {}, onKeepAliveStopped() {} });
+  return { channel, runUntil, routes, keeper, lease, lost: lease.lost };
+}
+
+test("a second connection that never responds replaces nothing on the first", async (t) => {
+  const { channel, runUntil, routes, lost } = await hold(t, 9);
+  Object.assign(channel, { isCongested: true, delayMs: 5_000, bypassDelayMs: never });
+
+  runUntil(60_000);
+
+  assert.equal(channel.bypasses.length, 1);
+  assert.deepEqual(routes, []);
+  assert.equal(lost.aborted, false);
+});
+
+test("the watches leave a stalled second connection soon, even with a long TTL", async (t) => {
+  const { channel, runUntil, routes } = await hold(t, 300);
+  channel.isCongested = true;
+  runUntil(5_000);
+  const bypass = channel.bypasses[0] ?? assert.fail("no second connection");
+
+  bypass.delayMs = never;
+  runUntil(6_500);
+  assert.deepEqual(routes, [bypass, channel]);
+
+  bypass.delayMs = 0;
+  runUntil(7_000);
+  assert.deepEqual(routes, [bypass, channel, bypass]);
+});
+
+test("a member that is only slow gets each repetition once, and the watches settle", async (t) => {
+  const { channel, runUntil, routes, lost } = await hold(t, 9);
+  Object.assign(channel, { isCongested: true, delayMs: 5_000, bypassDelayMs: 5_000 });
+  runUntil(30_000);
+  const { keepAliveCount } = channel;
+  assert.equal(routes.splice(0).at(-1), channel.bypasses[0]);
+
+  runUntil(80_000);
+
+  assert.deepEqual(routes, []);
+  assert.equal(lost.aborted, false);
+  // Repetitions on the first connection would be one per second.
+  assert.ok(channel.keepAliveCount - keepAliveCount <= 20, "two keep-alives per response time");
+});
+
+function jumpClock(t: TestContext, offsetMs: number): void {
+  t.mock.method(realTime, "wallMs", () => realTime.nowMs() + offsetMs);
+}
+
+const hourMs = 3_600_000;
+
+test("after a sleep, a lease is lost if its renewal gets no response in 5 s", async (t) => {
+  const { channel, runUntil, lost } = await hold(t, 300);
+  channel.delayMs = never;
+  jumpClock(t, hourMs);
+
+  runUntil(1_000);
+  assert.equal(channel.keepAliveCount, 1);
+  runUntil(5_900);
+  assert.equal(lost.aborted, false);
+  runUntil(6_000);
+  assert.equal(lost.aborted, true);
+});
+
+test("a short sleep shortens a lease only by its duration", async (t) => {
+  const { channel, runUntil, lost } = await hold(t, 60);
+  channel.delayMs = never;
+  jumpClock(t, 10_000);
+
+  runUntil(49_900);
+  assert.equal(lost.aborted, false);
+  runUntil(50_000);
+  assert.equal(lost.aborted, true);
+});
+
+test("a response to a renewal from before a sleep does not confirm the lease", async (t) => {
+  const { channel, runUntil, lost } = await hold(t, 30);
+  channel.delayMs = 2_000;
+  runUntil(10_500);
+  jumpClock(t, hourMs);
+  runUntil(12_000);
+
+  channel.delayMs = never;
+  runUntil(16_000);
+
+  assert.equal(lost.aborted, true);
+});
+
+test("a grant from before a sleep needs a renewal", async (t) => {
+  const { channel, runUntil, keeper } = await hold(t, 300);
+  channel.delayMs = never;
+  const grant = keeper.grant({ ttl: 300 });
+  runUntil(100);
+  jumpClock(t, hourMs);
+
+  await turnsUntil(() => channel.keepAliveCount > 0, "the late grant is renewed");
+  runUntil(5_200);
+  assert.equal((await grant).lost.aborted, true);
+});
+
+for (const isCongested of [false, true]) {
+  const subject = isCongested ? "a congested" : "an idle";
+
+  test(`steps of the clock lose no lease of ${subject} client`, async (t) => {
+    const { channel, runUntil, lease, lost } = await hold(t, 300);
+    lease.dependents.clear();
+    channel.isCongested = isCongested;
+
+    for (const offsetMs of [hourMs, -hourMs, 2_000 - hourMs, hourMs]) {
+      jumpClock(t, offsetMs);
+      runUntil(realTime.nowMs() + 10_000);
+    }
+    // Fake timers that were installed before the client was loaded advance the clock at any time.
+    for (let step = 2; step < 200; step++) {
+      jumpClock(t, step * hourMs);
+      runUntil(realTime.nowMs() + 100);
+    }
+
+    assert.equal(lost.aborted, false);
+  });
+}
+
+for (const hasExpired of [false, true]) {
+  const outcome = hasExpired ? "is lost if it has expired" : "is kept if it still exists";
+
+  test(`after a jump of the clock, a released lease ${outcome}`, async (t) => {
+    const { channel, runUntil, lease, lost } = await hold(t, 300);
+    lease.stopKeepAlive();
+    if (hasExpired) channel.ttl = -1n;
+    jumpClock(t, hourMs);
+
+    runUntil(1_000);
+    await nextTurn();
+    runUntil(hasExpired ? 1_100 : 200_000);
+
+    assert.equal(lost.aborted, hasExpired);
+    assert.equal(channel.keepAliveCount, 0);
+  });
+}

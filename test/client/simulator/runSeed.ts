@@ -49,7 +49,7 @@ export async function runSeed(seed: number, options: SeedOptions = {}): Promise<
   const load = findLoadOfSeed(seed);
   if (load === undefined || violation !== undefined) return { scenario, violation, samples };
 
-  const busy = await simulate(drawBusyScenario(random), random, options, (world) =>
+  const busy = await simulate(drawBusyScenario(random, load), random, options, (world) =>
     new BusyRun(world, load).play(),
   );
   return { scenario, violation: busy.violation, samples };

@@ -3,7 +3,7 @@
 import { EtcdError } from "../../../../src/base/errors.ts";
 import type { Context } from "./context.ts";
 import { holdings } from "./holdings.ts";
-import { type LoadName, loads } from "./loads.ts";
+import type { Load } from "./loads.ts";
 import { type Task, tasks } from "./tasks.ts";
 
 export class BusyProgram {
@@ -25,24 +25,24 @@ export class BusyProgram {
     }
   }
 
-  async runRound(load: LoadName): Promise<void> {
+  async runRound(name: string, load: Load): Promise<void> {
     const { client, observer, outsider, ttlSec } = this.#context;
 
-    await this.#run(load, async () => {
-      await using spare = await client.lock(`spare-${load}`, { ttl: ttlSec });
+    await this.#run(name, async () => {
+      await using spare = await client.lock(`spare-${name}`, { ttl: ttlSec });
       // Only the holdings and this lock began before the revision that is compacted.
-      await outsider.put("round", load);
-      await outsider.put("round", load);
+      await outsider.put("round", name);
+      await outsider.put("round", name);
       await outsider.catchUp();
       const { revision } = observer.history;
 
       const end = new AbortController();
-      const repeated = Object.entries(tasks).map(([name, task]) =>
-        this.#repeat(name, task, end.signal),
+      const repeated = Object.entries(tasks).map(([taskName, task]) =>
+        this.#repeat(taskName, task, end.signal),
       );
       try {
         await outsider.compact(revision);
-        await loads[load](this.#context, spare);
+        await load(this.#context, spare);
       } finally {
         end.abort();
         await Promise.all(repeated);

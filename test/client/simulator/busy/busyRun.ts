@@ -18,11 +18,19 @@ import {
 import type { World } from "../world.ts";
 import { BusyProgram } from "./busyProgram.ts";
 import type { Context, Outsider } from "./context.ts";
-import { type LoadName, loadNames, transfers } from "./loads.ts";
+import { type LoadName, loadNames, loads, transfers } from "./loads.ts";
 import { Observer } from "./observer.ts";
+import {
+  createObstructedUpload,
+  isObstacle,
+  type Obstacle,
+  obstacles,
+  obstructedDialsMax,
+} from "./obstacles.ts";
 import { ModelStore } from "./store.ts";
 
 const seedsPerBusyProgram = 10;
+const seedsPerObstacle = 20;
 const ttlSec = 3;
 const bytesPerMs = 100;
 const pauseMs = 500;
@@ -56,41 +64,46 @@ const noListener: ProgramListener = {
 };
 
 /** @returns undefined if the seed has no busy program. */
-export function findLoadOfSeed(seed: number): LoadName | undefined {
+export function findLoadOfSeed(seed: number): LoadName | Obstacle | undefined {
+  if (seed % seedsPerObstacle === 6) {
+    return obstacles[Math.floor(seed / seedsPerObstacle) % obstacles.length];
+  }
   if (seed % seedsPerBusyProgram !== 1) return undefined;
   return loadNames[Math.floor(seed / seedsPerBusyProgram) % loadNames.length];
 }
 
-export function drawBusyScenario(random: Prng): Scenario {
+export function drawBusyScenario(random: Prng, load: LoadName | Obstacle): Scenario {
   const scenario = drawScenario(random);
   const needsLogin = random.oneIn(2);
   const { platform } = scenario.clients[0] as ClientSettings;
   const plain = { timeoutMs: undefined, retryForMs: 0, isRepeatable: false, startsLate: false };
   const episode = { ...(scenario.episodes[0] as Episode), fault: pick(random, faults) };
+  // With only its first connection, a program has no time for a login or a failover.
+  const hasOtherFaults = !isObstacle(load);
 
   return {
     ...scenario,
     needsLogin,
-    tokensExpire: needsLogin,
+    tokensExpire: needsLogin && hasOtherFaults,
     gatewayHasLogin: true,
     proxy: undefined,
     advertisedHost: undefined,
-    hasStrayMember: scenario.route === "balancer",
+    hasStrayMember: scenario.route === "balancer" && hasOtherFaults,
     clients: [{ ...plain, platform, streamingMs: undefined }],
-    episodes: random.oneIn(3) ? [episode] : [],
+    episodes: random.oneIn(3) && hasOtherFaults ? [episode] : [],
   };
 }
 
 export class BusyRun {
   readonly #world: World;
-  readonly #load: LoadName;
+  readonly #load: LoadName | Obstacle;
   readonly #random: Prng;
   readonly #store: ModelStore;
   readonly #observer: Observer;
   readonly #program: Program;
   #tokenExpiryCount = 0;
 
-  constructor(world: World, load: LoadName) {
+  constructor(world: World, load: LoadName | Obstacle) {
     const { time, scenario } = world;
     const { platform } = scenario.clients[0] as ClientSettings;
     const login = scenario.needsLogin ? ", login" : "";
@@ -122,7 +135,9 @@ export class BusyRun {
     routes.leadsToOtherCluster = scenario.hasStrayMember;
     const faultStartMs = 100 + this.#random.integer(1_000 * ttlSec);
     for (const episode of scenario.episodes) time.after(faultStartMs, () => this.#inject(episode));
-    await this.#complete(busy, busy.runRound(this.#load));
+    const name = this.#load;
+    const load = isObstacle(name) ? createObstructedUpload(time, program, name) : loads[name];
+    await this.#complete(busy, busy.runRound(name, load));
     if (scenario.episodes.length > 0) await time.pass(faultMs);
 
     await this.#complete(busy, busy.finish());
@@ -234,7 +249,9 @@ export class BusyRun {
     const openingsMax = 2 + this.#tokenExpiryCount;
     // A connection that leads to the stray member is refused, and another one is dialled.
     const transferDialsMax = openingsMax + (this.#world.scenario.hasStrayMember ? 10 : 0);
-    const dialsMax = transfers.includes(this.#load) ? transferDialsMax : 0;
+    let dialsMax = 0;
+    if (isObstacle(this.#load)) dialsMax = obstructedDialsMax;
+    else if (transfers.includes(this.#load)) dialsMax = transferDialsMax;
     if (dialCount > dialsMax) observer.failUnlessFault(`the client has dialled ${dialCount} times`);
 
     const count = this.#program.listOpenConnections().length;

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { utf8Text } from "../../../../src/base/bytes.ts";
 import { CallError } from "../../../../src/client/callError.ts";
 import type { Context } from "./context.ts";
-import { type Entry, eventToEntry } from "./observer.ts";
+import { eventToEntry, viewToEntries } from "./observer.ts";
 import { dataPrefix } from "./tasks.ts";
 
 /** @returns a function that makes the last checks, and releases what is held. */
@@ -74,12 +74,8 @@ const view: Holding = async ({ client, observer }) => {
   const held = await client.view(dataPrefix, { onError });
   held.done.catch((error: unknown) => observer.fail(`a view stops with "${error}"`));
 
-  const check = (): void => {
-    const entries = [...held].map(
-      ([key, value]): Entry => [`${dataPrefix}${key}`, value, held.revisionOf(key) ?? 0],
-    );
-    observer.expectKeys("a view", entries, dataPrefix, held.revision);
-  };
+  const check = (): void =>
+    observer.expectKeys("a view", viewToEntries(held, dataPrefix), dataPrefix, held.revision);
   held.on("change", check);
 
   return async () => {

@@ -3,23 +3,23 @@ import { utf8Text } from "../../../../src/base/bytes.ts";
 import type { Lock } from "../../../../src/client/concurrency/lock.ts";
 import { op } from "../../../../src/client/kv/txn.ts";
 import { type Context, patient, runConcurrently } from "./context.ts";
-import { type Entry, eventToEntry, pairToEntry } from "./observer.ts";
+import { type Entry, eventToEntry, pairToEntry, viewToEntries } from "./observer.ts";
 
 /** @param spare a lock with the short TTL, whose watch began before the last compaction. */
-type Load = (context: Context, spare: Lock) => Promise<void>;
+export type Load = (context: Context, spare: Lock) => Promise<void>;
 
 /** A scan reads 100 keys first. The rest arrives at once, and takes longer than the TTL. */
 const itemCount = 400;
 const itemsPerTxn = 100;
 const itemPrefix = "items/";
 /** The time for which one large value occupies the link. */
-const valueMs = 200;
+export const valueMs = 200;
 /** This is less than the shortest pause between two checks of the leases. */
 const churnPauseMs = 12;
 
 const durationMsOf = ({ ttlSec }: Context): number => 1_500 * ttlSec;
 const valueCountOf = (context: Context): number => Math.ceil(durationMsOf(context) / valueMs);
-const createValue = ({ bytesPerMs }: Context, index: number): string =>
+export const createValue = ({ bytesPerMs }: Context, index: number): string =>
   `${index}`.padEnd(valueMs * bytesPerMs);
 
 const grants: Load = async (context) => {
@@ -67,6 +67,18 @@ const scanBacklog: Load = async (context) => {
     entries.push(pairToEntry(pair));
   }
   observer.expectKeys("a scan", entries, itemPrefix, revision);
+};
+
+const largeView: Load = async (context) => {
+  const { client, observer, block } = context;
+  await writeItems(context);
+
+  const decode = (bytes: Uint8Array): string => {
+    block(durationMsOf(context) / itemCount);
+    return utf8Text(bytes);
+  };
+  await using view = await client.view(itemPrefix, { codec: { decode } });
+  observer.expectKeys("a large view", viewToEntries(view, itemPrefix), itemPrefix, view.revision);
 };
 
 /**
@@ -135,7 +147,15 @@ const largeEvents: Load = async (context, spare) => {
   observer.expectChanges("large events", entries, "published", from);
 };
 
-export const loads = { grants, watchBacklog, scanBacklog, uploads, downloads, largeEvents };
+export const loads = {
+  grants,
+  watchBacklog,
+  scanBacklog,
+  largeView,
+  uploads,
+  downloads,
+  largeEvents,
+};
 export type LoadName = keyof typeof loads;
 export const loadNames = Object.keys(loads) as readonly LoadName[];
 /** Only these give the client a reason to open another connection. */

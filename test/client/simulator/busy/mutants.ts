@@ -35,6 +35,13 @@ export const busyMutants: readonly Mutant[] = [
     replace: "const pauseIfDue = () => undefined;",
   },
   {
+    name: "busy: a view decodes all its keys in one turn",
+    trap,
+    file: "src/client/helpers/viewContents.ts",
+    find: `import { pauseIfDue } from "../timeSlice.ts";`,
+    replace: "const pauseIfDue = () => undefined;",
+  },
+  {
     name: "busy: renewals wait behind the program's traffic",
     trap,
     file: `${concurrency}/renewalBypass.ts`,
@@ -76,6 +83,27 @@ export const busyMutants: readonly Mutant[] = [
     file: `${connection}/socketChannel.ts`,
     find: "this.#bypassOf?.own.compareWithOwn(connection)",
     replace: "undefined",
+  },
+  {
+    name: "busy: the watch of a held lock moves to a second connection that has not responded",
+    trap,
+    file: `${concurrency}/renewalBypass.ts`,
+    find: "this.#delayMs = delayMs;",
+    replace: "this.#delayMs = delayMs; if (this.#channel) this.#setReliedOn(true);",
+  },
+  {
+    name: "busy: renewals are repeated only on a second connection that has not responded",
+    trap,
+    file: `${concurrency}/renewalBypass.ts`,
+    find: "this.#isReliedOn && this.#responseMs >= delayMs",
+    replace: "this.#channel !== undefined",
+  },
+  {
+    name: "busy: the client relies on a second connection that has stalled",
+    trap,
+    file: `${concurrency}/renewalBypass.ts`,
+    find: ">= this.#stallMs) this.#setReliedOn(false);",
+    replace: ">= this.#stallMs) return;",
   },
   {
     name: "busy: the second connection is never closed",

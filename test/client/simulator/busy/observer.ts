@@ -1,6 +1,7 @@
 // Compares what a busy program has experienced with the history of its cluster, which does not come
 // from the program's client. No check measures time, so all of them hold on a busy machine.
 import { isDeepStrictEqual } from "node:util";
+import type { LiveView } from "../../../../src/client/helpers/liveView.ts";
 import type { KeyValue } from "../../../../src/client/kv/results.ts";
 import type { WatchEvent } from "../../../../src/client/watch/watchEvent.ts";
 import type { Change, History } from "./history.ts";
@@ -16,6 +17,9 @@ export const pairToEntry = (pair: KeyValue): Entry => [
 
 export const eventToEntry = ({ kind, pair }: WatchEvent): Entry =>
   kind === "put" ? pairToEntry(pair) : [pair.keyText(), undefined, pair.modRevision];
+
+export const viewToEntries = (view: LiveView<string>, prefix: string): Entry[] =>
+  [...view].map(([key, value]) => [`${prefix}${key}`, value, view.revisionOf(key) ?? 0]);
 
 const changeToEntry = ({ key, value, revision }: Change): Entry => [key, value, revision];
 
