@@ -1,15 +1,12 @@
 // Extends the SDK's HTTP handler with proxies, a private CA, a limit on the size of responses, and
 // a timeout that ends only requests without progress. Requests for credentials to STS use it too.
-import http, { type IncomingMessage } from "node:http";
-import https from "node:https";
+import type { IncomingMessage } from "node:http";
 import { Readable } from "node:stream";
-import { checkServerIdentity, type PeerCertificate } from "node:tls";
 import { HttpRequest } from "@smithy/core/protocols";
 import { NodeHttpHandler } from "@smithy/node-http-handler";
-import { HttpProxyAgent } from "http-proxy-agent";
-import { HttpsProxyAgent } from "https-proxy-agent";
 import { errorMessage, isUint8Array } from "../../base/builtins.ts";
-import { hostOf, proxyFor } from "../../net/proxyRules.ts";
+import { proxyFor } from "../../net/proxyRules.ts";
+import { createAgent } from "./s3Agent.ts";
 import { explainNetworkError, S3RequestError } from "./s3Errors.ts";
 import type { S3Settings } from "./s3Settings.ts";
 
@@ -114,7 +111,8 @@ export class S3Handler {
       throw new S3RequestError("configuration", "", errorMessage(error));
     }
 
-    const agent = agentFor(url, proxy, this.#settings.ca);
+    const { ca } = this.#settings;
+    const agent = createAgent(url, { proxy, ca, handshakeTimeoutMs: this.#idleTimeoutMs });
     const route = {
       server: proxy ? `${url.origin} through the proxy ${proxy.origin}` : url.origin,
       handler: new NodeHttpHandler({ httpAgent: agent, httpsAgent: agent }),
@@ -122,24 +120,6 @@ export class S3Handler {
     this.#routes.set(url.origin, route);
     return route;
   }
-}
-
-function agentFor(url: URL, proxy: URL | undefined, ca: string | undefined): http.Agent {
-  const options = { keepAlive: true, ca };
-  if (url.protocol === "http:") {
-    return proxy ? new HttpProxyAgent(proxy, options) : new http.Agent(options);
-  }
-  if (proxy === undefined) return new https.Agent(options);
-
-  // The constructor's options apply to the proxy, and these to the connection inside the tunnel.
-  const agent = new HttpsProxyAgent(proxy, options);
-  Object.assign(agent.options, {
-    ca,
-    // For an IP address, the agent would check the certificate against the proxy's name.
-    checkServerIdentity: (_: string, certificate: PeerCertificate) =>
-      checkServerIdentity(hostOf(url), certificate),
-  });
-  return agent;
 }
 
 function* sliceWithProgress(

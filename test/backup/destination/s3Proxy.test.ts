@@ -1,10 +1,12 @@
 // S3 behind a proxy. The proxy forwards everything to servers on loopback, and resolves no name.
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import http from "node:http";
 import https from "node:https";
 import { connect } from "node:net";
 import { test } from "node:test";
+import { createAgent } from "../../../src/backup/destination/s3Agent.ts";
 import { proxyFor } from "../../../src/net/proxyRules.ts";
 import { CertificateFolder, hasOpenssl, noOpensslReason } from "../../support/certificates.ts";
 import { listen, listing, reply, ScriptedS3 } from "./scriptedS3.ts";
@@ -70,33 +72,82 @@ test("HTTP requests go to the proxy, with its password and in either addressing 
 
 const skip = !hasOpenssl() && noOpensslReason;
 
-test("HTTPS is tunnelled, and the certificate is checked with AWS_CA_BUNDLE", {
-  skip,
-}, async () => {
-  using certificates = new CertificateFolder();
-  const extensions = "subjectAltName=DNS:s3.test,IP:192.0.2.1,IP:127.0.0.1,DNS:localhost";
-  const { cert, key } = certificates.issue("s3", { extensions });
-  const server = https.createServer({ cert: readFileSync(cert), key: readFileSync(key) }, s3.serve);
-  const port = await listen(server);
-
+/** Makes a proxy tunnel to a port on loopback. @returns the targets that clients have requested. */
+function tunnelTo(port: number, server: http.Server): unknown[] {
   const tunnels: unknown[] = [];
-  proxy.on("connect", ({ url }, socket) => {
+  server.on("connect", ({ url }, socket) => {
     tunnels.push(url);
     const target = connect(port, "127.0.0.1").unref();
     for (const end of [socket, target]) end.on("error", () => {});
     socket.write("HTTP/1.1 200 OK\r\n\r\n");
     socket.pipe(target).pipe(socket);
   });
-  const open = (host: string, AWS_CA_BUNDLE = certificates.ca.cert) =>
-    s3.open([listing(), reply(200)], {
-      variables: { AWS_ENDPOINT_URL: `https://${host}`, https_proxy: proxyAddress, AWS_CA_BUNDLE },
-    });
+  return tunnels;
+}
 
-  for (const host of ["s3.test", "192.0.2.1:9000"]) {
-    assert.ok(await (await open(host)).create("a", [Buffer.from("x")]));
+function createTlsServer(certificates: CertificateFolder, name: string, hosts: string) {
+  const { cert, key } = certificates.issue(name, { extensions: `subjectAltName=${hosts}` });
+  return https.createServer({ cert: readFileSync(cert), key: readFileSync(key) }, s3.serve);
+}
+
+for (const scheme of ["http", "https"]) {
+  test(`requests share one tunnel of an ${scheme} proxy, and trust AWS_CA_BUNDLE`, {
+    skip,
+  }, async () => {
+    using certificates = new CertificateFolder();
+    const hosts = "DNS:s3.test,IP:192.0.2.1,IP:127.0.0.1,DNS:localhost";
+    const port = await listen(createTlsServer(certificates, "s3", hosts));
+    const server =
+      scheme === "https"
+        ? createTlsServer(certificates, "proxy", "IP:127.0.0.1")
+        : http.createServer();
+    const tunnels = tunnelTo(port, server);
+    const https_proxy = `${scheme}://127.0.0.1:${await listen(server)}`;
+    const open = (host: string, AWS_CA_BUNDLE = certificates.ca.cert) =>
+      s3.open([listing(), reply(200), reply(200)], {
+        variables: { AWS_ENDPOINT_URL: `https://${host}`, https_proxy, AWS_CA_BUNDLE },
+      });
+
+    for (const host of ["s3.test", "192.0.2.1:9000"]) {
+      const destination = await open(host);
+      for (const name of ["a", "b"]) assert.ok(await destination.create(name, [Buffer.from("x")]));
+    }
+    assert.deepEqual(tunnels, ["s3.test:443", "192.0.2.1:9000"]);
+
+    await assert.rejects(open("s3.test", ""), { kind: "configuration", message: /AWS_CA_BUNDLE/ });
+    await assert.rejects(open("192.0.2.2"), /does not match certificate/);
+  });
+}
+
+test("a request gets a proxy's socket only after the TLS handshake", { skip }, async () => {
+  using certificates = new CertificateFolder();
+  const server = createTlsServer(certificates, "both", "DNS:s3.test,IP:127.0.0.1");
+  const port = await listen(server);
+  tunnelTo(port, server);
+  const proxy = new URL(`https://127.0.0.1:${port}`);
+  const ca = readFileSync(certificates.ca.cert, "utf8");
+
+  for (const url of [new URL("http://s3.test"), new URL("https://s3.test")]) {
+    const agent = createAgent(url, { proxy, ca, handshakeTimeoutMs: 60_000 });
+    const request = (url.protocol === "http:" ? http : https).get(url, { agent });
+    const [socket] = await once(request, "socket");
+    assert.equal(socket.authorized, true);
+
+    await once(request, "response");
+    agent.destroy();
   }
-  assert.deepEqual([...new Set(tunnels)], ["s3.test:443", "192.0.2.1:9000"]);
+});
 
-  await assert.rejects(open("s3.test", ""), { kind: "configuration", message: /AWS_CA_BUNDLE/ });
-  await assert.rejects(open("192.0.2.2"), /does not match certificate/);
+test("a tunnel whose handshake gets no response is closed", async () => {
+  const server = http.createServer();
+  const proxy = new URL(`http://127.0.0.1:${await listen(server)}`);
+  const url = new URL("https://s3.test");
+  const agent = createAgent(url, { proxy, ca: undefined, handshakeTimeoutMs: 1 });
+  const failed = once(https.get(url, { agent }), "error");
+
+  const [, socket] = await once(server, "connect");
+  socket.write("HTTP/1.1 200 OK\r\n\r\n");
+  await once(socket.ref().resume(), "end");
+  socket.destroy();
+  await failed;
 });
