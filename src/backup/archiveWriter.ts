@@ -266,5 +266,7 @@ export class ArchiveWriter {
 /** Summarizes the parts of a manifest that a reader cannot learn from later segments. */
 const summarizePeriods = (periods: readonly Period[]): string =>
   periods
-    .map((one) => [one.number, one.heldRevision, one.bundles, one.snapshots.map((s) => s.name)])
+    .map(({ number, heldRevision, bundles, bundleOutdated, snapshots }) => {
+      return [number, heldRevision, bundles, bundleOutdated, snapshots.map(({ name }) => name)];
+    })
     .join();

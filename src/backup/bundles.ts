@@ -7,8 +7,12 @@ import {
   damagedFile,
   decodeFile,
   encodeFile,
+  type Manifest,
+  type OutdatedReason,
   type Period,
 } from "./format.ts";
+import { detectClusterOrigin } from "./lineage.ts";
+import { timeText, WallClock } from "./wallClock.ts";
 
 /** See `Period.bundles`. */
 const bundlesKept = 3;
@@ -43,6 +47,37 @@ export async function readBundles(archive: Location, period: number): Promise<Ui
     if (number >= period && name !== undefined) bundles.push(await readBundle(archive, name));
   }
   return bundles;
+}
+
+/** A cluster that was recovered from this backup has the CAs of its earlier periods. */
+const inheritsCas = (manifest: Manifest, earlier: Period, later: Period): boolean =>
+  later.number >= earlier.number &&
+  (later.clusterId === earlier.clusterId ||
+    detectClusterOrigin(manifest, later.clusterId) === "recovery");
+
+/** @returns the last period up to this one that has stored the CAs of its cluster. */
+export const findPeriodWithCas = (manifest: Manifest, period: Period): Period | undefined =>
+  manifest.periods.findLast((one) => one.bundles && inheritsCas(manifest, one, period));
+
+/**
+ * Finds out whether the CAs that a recovery of this period installs may lack revocations.
+ * @returns undefined if they are current, or if the backup has none for the period's cluster.
+ */
+export function findOutdatedCas(
+  manifest: Manifest,
+  number: number,
+): { readonly reason: OutdatedReason; readonly text: string } | undefined {
+  const period = manifest.periods.find((one) => one.number === number);
+  const last = period && manifest.periods.findLast((one) => inheritsCas(manifest, period, one));
+  const stored = last && findPeriodWithCas(manifest, last);
+  if (last?.bundleOutdated === undefined || stored === undefined) return undefined;
+
+  const { bundleTimeMs } = stored;
+  const time = bundleTimeMs
+    ? timeText(new WallClock(manifest).toWall(bundleTimeMs))
+    : "a time that it has not recorded";
+  const text = `the backup's CAs are outdated: it has the revocations only up to ${time}`;
+  return { reason: last.bundleOutdated, text };
 }
 
 /** Keeps the bundle of the period that is being recorded up to date. */

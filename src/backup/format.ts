@@ -42,6 +42,9 @@ export interface SnapshotRecord {
   readonly configVersion?: number;
 }
 
+/** The writer cannot read the CAs, or `--include-cas=false` forbids it. */
+export type OutdatedReason = "unavailable" | "disabled";
+
 /** A history without gaps. It is recoverable from its first snapshot. */
 export interface Period {
   readonly number: number;
@@ -55,6 +58,10 @@ export interface Period {
   readonly end: Position;
   /** The files with the cluster's CAs, oldest first. Earlier ones stay for copies in progress. */
   readonly bundles?: readonly string[];
+  /** When the newest bundle last had all revocations. Releases before 0.18.0 do not record it. */
+  readonly bundleTimeMs?: number | undefined;
+  /** Why the CAs of this cluster are not being updated, if the backup has any. */
+  readonly bundleOutdated?: OutdatedReason | undefined;
   /**
    * Retention keeps this revision and the later ones, unless it is 0. It is set when the period
    * ends. If an ended period lacks it, the `gapReason` of the next one decides.

@@ -10,6 +10,7 @@ import type { Runtime } from "./clocks.ts";
 import { Follower, HistoryGap } from "./follower.ts";
 import {
   endTimeOf,
+  type OutdatedReason,
   type Period,
   type Position,
   type SnapshotRecord,
@@ -41,6 +42,8 @@ const snapshotPauseFactor = 4;
 const inventoryIntervalMs = 3_600_000;
 /** The longest time for which a replaced snapshot stays only for the sake of slow readers. */
 const graceMsMax = 3_600_000;
+/** The CAs are outdated once their update has failed for this many flush intervals. */
+const failedBundleIntervalsMax = 2;
 const stopListenersMax = 32;
 
 export interface BackupSettings extends Retention {
@@ -57,7 +60,8 @@ export interface RecordingOptions {
   readonly writer: ArchiveWriter;
   readonly settings: BackupSettings;
   readonly timeline: Timeline;
-  readonly bundleSource: BundleSource | undefined;
+  /** Provides the CAs, or explains why those in the backup are not updated. */
+  readonly bundleSource: BundleSource | OutdatedReason | undefined;
   readonly onTransfer: OnTransfer;
   /** Called after each flush. The period has every write before this time. */
   readonly onFlushed: (confirmedMs: number) => void;
@@ -94,6 +98,10 @@ export class Recording {
   #snapshotFailedMs = Infinity;
   /** Until this uptime, a flush without new writes stores nothing. */
   #manifestDueMs = 0;
+  /** The recorded time at which this process last found the stored CAs to be current. */
+  #bundleTimeMs: number | undefined;
+  /** The recorded time since which updates of the CAs have failed. */
+  #bundleFailedMs = Infinity;
 
   constructor(options: RecordingOptions) {
     const { source, writer, onError } = options;
@@ -231,11 +239,15 @@ export class Recording {
     if (change || this.#needsManifest(end)) {
       const { idleIntervalMs, flushIntervalMs } = this.#options.settings;
       const { historyId } = this.#follower;
-      const withHistoryId = changingLast(() => ({ historyId }));
+      const withStatus = changingLast((period) => ({
+        historyId,
+        bundleTimeMs: this.#bundleTimeMs ?? period.bundleTimeMs,
+        bundleOutdated: this.#findOutdatedReason(end.confirmedMs),
+      }));
       const startMs = this.#runtime.uptimeMs();
 
       this.#unstored = content;
-      await writer.append(content, (periods) => (change ?? unchanged)(withHistoryId(periods)));
+      await writer.append(content, (periods) => (change ?? unchanged)(withStatus(periods)));
       const ends = this.#endsDuringSnapshot;
       if (ends?.at(-1)?.segment !== end.segment) ends?.push(end);
       this.#manifestDueMs = startMs + idleIntervalMs - flushIntervalMs / 2;
@@ -249,9 +261,20 @@ export class Recording {
     const { isUpToDate, period } = this.#writer;
     if (this.#unstored !== undefined || segment > period.end.segment) return true;
     if (!isUpToDate || this.#follower.historyId !== period.historyId) return true;
+    if (this.#findOutdatedReason(confirmedMs) !== period.bundleOutdated) return true;
     return (
       confirmedMs !== period.end.confirmedMs && this.#runtime.uptimeMs() >= this.#manifestDueMs
     );
+  }
+
+  /** A lost cluster revokes nothing, so a failure counts only while the cluster responds. */
+  #findOutdatedReason(confirmedMs: number): OutdatedReason | undefined {
+    const { bundleSource, settings } = this.#options;
+    if (typeof bundleSource !== "function") return bundleSource;
+
+    const failingMs = confirmedMs - this.#bundleFailedMs;
+    if (failingMs > failedBundleIntervalsMax * settings.flushIntervalMs) return "unavailable";
+    return this.#bundleTimeMs === undefined ? this.#writer.period.bundleOutdated : undefined;
   }
 
   /** Snapshots and removals alternate, so a snapshot that is being stored is never removed. */
@@ -259,7 +282,7 @@ export class Recording {
     const { settings, bundleSource } = this.#options;
     const { signal } = this.#stop;
     const writer = this.#writer;
-    const bundles = bundleSource && new BundleWriter(bundleSource);
+    const bundles = typeof bundleSource === "function" && new BundleWriter(bundleSource);
     let inventoryDueMs = 0;
     let releasesDueMs = 0;
     let snapshotAllowedMs = 0;
@@ -297,7 +320,9 @@ export class Recording {
 
     while (!signal.aborted) {
       const isDone = await this.#attempt(step);
-      if (bundles) await this.#attempt(() => this.#updateBundle(bundles));
+      if (bundles && !(await this.#attempt(() => this.#updateBundle(bundles)))) {
+        this.#bundleFailedMs = Math.min(this.#bundleFailedMs, this.#options.timeline.nowMs());
+      }
 
       const isUrgent = !isDone || inventoryDueMs === 0 || writer.period.snapshots.length === 0;
       await this.#runtime.pause(
@@ -324,10 +349,16 @@ export class Recording {
   }
 
   async #updateBundle(bundleWriter: BundleWriter): Promise<void> {
+    const bundleTimeMs = this.#options.timeline.nowMs();
     const bundles = await bundleWriter.update(this.#writer, this.#writer.period);
-    // A cluster that has replaced the recorded one may have other CAs.
-    if (bundles === undefined || !(await this.#follower.catchUp(this.#stop.signal))) return;
-    await this.#flush(changingLast(() => ({ bundles })));
+    if (bundles !== undefined) {
+      // A cluster that has replaced the recorded one may have other CAs.
+      if (!(await this.#follower.catchUp(this.#stop.signal))) return;
+      await this.#flush(changingLast(() => ({ bundles, bundleTimeMs })));
+    }
+
+    this.#bundleTimeMs = bundleTimeMs;
+    this.#bundleFailedMs = Infinity;
   }
 
   #snapshotReason(authVersion: string, configVersion: number): string | undefined {

@@ -13,12 +13,19 @@ import type { Channel } from "../client/connection/channel.ts";
 import { Backoff } from "../client/connection/retry.ts";
 import type { Archive } from "./archive.ts";
 import { ArchiveWriter, Superseded } from "./archiveWriter.ts";
-import type { BundleSource } from "./bundles.ts";
+import { type BundleSource, findPeriodWithCas } from "./bundles.ts";
 import { type Runtime, systemRuntime } from "./clocks.ts";
 import { type Destination, DestinationError } from "./destination/destination.ts";
 import { needsOtherKey } from "./destination/encrypted.ts";
 import { findGap, HistoryGap } from "./follower.ts";
-import { BackupError, BackupFileError, endTimeOf, isHeld, type Manifest } from "./format.ts";
+import {
+  BackupError,
+  BackupFileError,
+  endTimeOf,
+  isHeld,
+  type Manifest,
+  type OutdatedReason,
+} from "./format.ts";
 import {
   checkCluster,
   type Identity,
@@ -77,6 +84,8 @@ export interface BackupOptions {
   readonly newClusterId?: string | undefined;
   /** Provides the CAs. The destination must be encrypted. */
   readonly bundleSource?: BundleSource | undefined;
+  /** Replaces a missing `bundleSource` if the backup already has the CAs of the cluster. */
+  readonly fallbackBundleSource?: BundleSource | "disabled" | undefined;
   readonly runtime?: Runtime;
   readonly log: Log;
   readonly onTransfer?: OnTransfer;
@@ -233,7 +242,7 @@ export class BackupRunner {
   }
 
   async #record(takeover: Takeover, signal: AbortSignal): Promise<void> {
-    const { destination, settings, bundleSource, log, onTransfer = () => {} } = this.#options;
+    const { destination, settings, log, onTransfer = () => {} } = this.#options;
     const { archive } = takeover;
     const timeline = this.#timeline;
     const writer = new ArchiveWriter(destination, archive, {
@@ -257,19 +266,16 @@ export class BackupRunner {
         reclaim = undefined;
       }
 
-      const { number: period, end, bundles } = writer.period;
+      const { number: period, end } = writer.period;
       log.info("backup started", { to: destination.location, period, revision: end.revision });
       this.#hasLoggedWait = false;
-      if (bundles && !bundleSource) {
-        log.warn("the CAs and revocations in this backup are not updated without --include-cas");
-      }
 
       const recording = new Recording({
         source: this.#source,
         writer,
         settings,
         timeline,
-        bundleSource,
+        bundleSource: this.#selectBundleSource(writer),
         onTransfer,
         onFlushed: (confirmedMs) => this.#onFlushed(writer, confirmedMs),
         onSnapshot: ({ revision, bytes }, reason) =>
@@ -285,6 +291,20 @@ export class BackupRunner {
         if (writer.hasCommitted) this.#written = writer.manifest;
       }
     }
+  }
+
+  #selectBundleSource(writer: ArchiveWriter): BundleSource | OutdatedReason | undefined {
+    const { bundleSource, fallbackBundleSource: fallback, log } = this.#options;
+    if (bundleSource || !findPeriodWithCas(writer.manifest, writer.period)) return bundleSource;
+
+    if (typeof fallback === "function") {
+      log.info("this backup has the CAs, so they are updated as with --include-cas");
+    } else if (fallback === undefined) {
+      log.warn(
+        "the CAs and revocations in this backup are not updated without --data-dir, or --include-cas with --cas-from, so backup verify fails",
+      );
+    }
+    return fallback ?? "unavailable";
   }
 
   async #readHead(signal: AbortSignal): Promise<Head> {

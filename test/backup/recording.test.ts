@@ -2,9 +2,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openArchive } from "../../src/backup/archive.ts";
-import { readBundles } from "../../src/backup/bundles.ts";
+import { findOutdatedCas, readBundles } from "../../src/backup/bundles.ts";
 import { segmentName } from "../../src/backup/format.ts";
 import { recoveredClusterId } from "../../src/backup/lineage.ts";
+import { timeText } from "../../src/backup/wallClock.ts";
 import { reset, start } from "./recordingSupport.ts";
 import { errLost, ScriptedCluster } from "./scriptedCluster.ts";
 import type { SteppedBackup } from "./steppedBackup.ts";
@@ -266,4 +267,90 @@ test("unchanged CAs are stored again after a snapshot, so that they need no olde
   for (const name of older) destination.files.delete(name);
 
   assert.deepEqual(await readBundles(await openArchive(destination), 1), [bundle.bytes]);
+});
+
+async function findOutdated(backup: SteppedBackup, period = 1) {
+  return findOutdatedCas((await openArchive(backup.destination)).manifest, period);
+}
+
+test("the fallback source updates the CAs only of a cluster that has them in the backup", async () => {
+  const bundle = { clusterId: "1", bytes: Buffer.of(1) };
+  const source = async () => bundle;
+  const backup = await start({}, { fallbackBundleSource: source });
+  const restart = async (options: Parameters<typeof start>[1]): Promise<Uint8Array[]> => {
+    await backup.stop();
+    bundle.bytes = Buffer.of(bundle.bytes.readUint8() + 1);
+    await (await backup.start({}, options)).pass(3);
+    return await readBundles(await openArchive(backup.destination), 1);
+  };
+  const replaceCluster = (clusterId: bigint): void => {
+    backup.cluster.clusterId = clusterId;
+    bundle.clusterId = clusterId.toString(16);
+  };
+  await backup.pass(2);
+  assert.deepEqual(backup.destination.names("cas"), []);
+
+  assert.deepEqual(await restart({ bundleSource: source }), [Buffer.of(2)]);
+  assert.deepEqual(await restart({ fallbackBundleSource: source }), [Buffer.of(3)]);
+  assert.equal(await findOutdated(backup), undefined);
+
+  await backup.stop();
+  replaceCluster(recoveredClusterId((await openArchive(backup.destination)).manifest));
+  assert.deepEqual(await restart({ fallbackBundleSource: source }), [Buffer.of(3), Buffer.of(4)]);
+
+  await backup.stop();
+  replaceCluster(2n);
+  const unrelated = await restart({ fallbackBundleSource: source, newClusterId: "2" });
+  assert.deepEqual(unrelated, [Buffer.of(3), Buffer.of(4)]);
+  assert.equal((await backup.periods()).length, 3);
+});
+
+test("a backup that does not update its CAs records since when, and still stores writes", async () => {
+  const bundleSource = async () => ({ clusterId: "1", bytes: Buffer.of(1) });
+  const backup = await start({}, { bundleSource });
+  await backup.pass(3);
+  await backup.stop();
+  const text = `the backup's CAs are outdated: it has the revocations only up to ${timeText(epochMs + 3_000)}`;
+
+  await (await backup.start()).record("b=1", "c=1");
+  assert.equal(await backup.outline(), "2..4");
+  assert.deepEqual(await findOutdated(backup), { reason: "unavailable", text });
+
+  await reset(backup, "d=1");
+  assert.deepEqual(await findOutdated(backup, 1), { reason: "unavailable", text });
+  assert.deepEqual(await findOutdated(backup, 2), { reason: "unavailable", text });
+
+  await backup.stop();
+  await (await backup.start({}, { fallbackBundleSource: "disabled" })).pass(2);
+  assert.deepEqual(await findOutdated(backup), { reason: "disabled", text });
+
+  await backup.stop();
+  await (await backup.start({}, { bundleSource })).pass(2);
+  assert.equal(await findOutdated(backup), undefined);
+});
+
+test("CAs that cannot be read are outdated, unless that is brief or the cluster is lost", async () => {
+  let isReadable = true;
+  const bundleSource = async () => {
+    assert.ok(isReadable, "the CAs are unreadable");
+    return { clusterId: "1", bytes: Buffer.of(1) };
+  };
+  const backup = await start({}, { bundleSource });
+  await backup.pass(2);
+
+  isReadable = false;
+  await backup.pass(1);
+  assert.equal(await findOutdated(backup), undefined);
+  await backup.record("b=1", "c=1", "d=1");
+  assert.equal(await backup.outline(), "2..5");
+  assert.ok((await findOutdated(backup))?.text.endsWith(timeText(epochMs + 2_000)));
+
+  isReadable = true;
+  await backup.pass(2);
+  assert.equal(await findOutdated(backup), undefined);
+
+  isReadable = false;
+  backup.cluster.error = errLost;
+  await backup.pass(10);
+  assert.equal(await findOutdated(backup), undefined);
 });

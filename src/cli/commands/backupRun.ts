@@ -1,10 +1,9 @@
 // The command backup run, which backs up a cluster continuously.
 import { tmpdir } from "node:os";
 import { badArguments } from "../../admin/failure.ts";
-import type { BundleSource } from "../../backup/bundles.ts";
 import { listenForMetrics } from "../../backup/metrics.ts";
 import type { BackupSettings } from "../../backup/recording.ts";
-import { BackupRunner } from "../../backup/runner.ts";
+import { type BackupOptions, BackupRunner } from "../../backup/runner.ts";
 import { systemLog } from "../../base/system.ts";
 import { parseDuration } from "../../base/time/duration.ts";
 import type { Call } from "../command.ts";
@@ -23,7 +22,7 @@ const runFlags = {
   ...keyFileFlag,
   "include-cas": {
     kind: "bool",
-    help: "also store the CAs and revocations of a cluster from init; requires --key-file",
+    help: "also store the CAs and revocations of a cluster from init; requires --key-file (default: if the backup has them)",
   },
   "cas-from": {
     kind: "text",
@@ -66,7 +65,7 @@ export const run = backupCommand(runFlags, async (call) => {
   const { io } = call;
   const settings = parseSettings(call);
   const metricsUrls = parseMetricsUrls(call.flags["listen-metrics-urls"]);
-  const bundleSource = await openBundleSource(call);
+  const bundleSources = await openBundleSources(call);
   const cluster = await call.cluster();
   const destination = await openLocation(call, "to");
 
@@ -80,7 +79,7 @@ export const run = backupCommand(runFlags, async (call) => {
     connectionErrors: () => cluster.connectionErrors,
     destination,
     settings,
-    bundleSource,
+    ...bundleSources,
     newClusterId: call.flags["new-cluster-id"].toLowerCase(),
     log: systemLog({ level: "info", caller: "backup", format: "text", write }),
     onTransfer: progress.onTransfer,
@@ -96,28 +95,31 @@ export const run = backupCommand(runFlags, async (call) => {
   }
 });
 
-async function openBundleSource({
+async function openBundleSources({
   flags,
   line,
   memberDirectory,
-}: Call<typeof runFlags>): Promise<BundleSource | undefined> {
-  const { "cas-from": address, "secret-file": secretFile } = flags;
+}: Call<typeof runFlags>): Promise<Pick<BackupOptions, "bundleSource" | "fallbackBundleSource">> {
+  const { "cas-from": address, "secret-file": secretFile, "include-cas": isRequested } = flags;
   if ((address === "") !== (secretFile === "")) {
     throw badArguments("--cas-from and --secret-file must be used together");
   }
-  if (!flags["include-cas"]) {
-    if (address !== "") throw badArguments("--cas-from requires --include-cas");
-    return undefined;
-  }
+  if (!isRequested && address !== "") throw badArguments("--cas-from requires --include-cas");
+  if (!isRequested && line.given.has("include-cas")) return { fallbackBundleSource: "disabled" };
   if (!line.given.has("key-file")) {
+    if (!isRequested) return {};
     throw badArguments("--include-cas requires --key-file, because the CAs grant full control");
   }
 
+  const dataDir = address === "" ? await memberDirectory() : undefined;
+  if (address === "" && dataDir === undefined) {
+    if (!isRequested) return {};
+    throw badArguments("--include-cas requires --data-dir, or --cas-from with --secret-file");
+  }
+
   const { bundleSource } = await import("../../setup/authorityBundle.ts");
-  if (address !== "") return bundleSource({ address, secretFile });
-  const dataDir = await memberDirectory();
-  if (dataDir !== undefined) return bundleSource({ dataDir });
-  throw badArguments("--include-cas requires --data-dir, or --cas-from with --secret-file");
+  const source = bundleSource(dataDir === undefined ? { address, secretFile } : { dataDir });
+  return isRequested ? { bundleSource: source } : { fallbackBundleSource: source };
 }
 
 function parseMetricsUrls(list: string): URL[] {

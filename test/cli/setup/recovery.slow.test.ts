@@ -77,11 +77,11 @@ async function output(result: Promise<EtcdctlResponse>): Promise<string> {
 let lastBundle: string | undefined;
 
 /** Runs the backup until its last period has this number, a snapshot and the current CAs. */
-async function backUp({ dataDir }: SetupHost, period: number): Promise<void> {
+async function backUp({ dataDir }: SetupHost, period: number, ...flags: string[]): Promise<void> {
   const interrupt = new AbortController();
   const startMs = Date.now();
   const where = [`--to=${backup.directory}`, `--key-file=${keyFile}`, `--data-dir=${dataDir}`];
-  const args = ["backup", "run", ...where, "--include-cas", "--flush-interval=100ms"];
+  const args = ["backup", "run", ...where, ...flags, "--flush-interval=100ms"];
   const result = ownCtl({ tool: "quorlet", args, interrupted: interrupt.signal });
 
   const isStored = async (): Promise<void> => {
@@ -128,9 +128,10 @@ test("auth enable prints the commands that keep the caller's certificate working
 });
 
 test("a cluster recovers on new addresses, with its users, certificates and revocations", async () => {
-  await backUp(lost[0], 1);
+  await backUp(lost[0], 1, "--include-cas");
   await output(as("admin", "127.0.0.21", "put color green"));
   await runSetup("credentials", ["revoke", "root", `--data-dir=${lost[0].dataDir}`]);
+  // The backup has the CAs, so it needs no flag to update them.
   await backUp(lost[0], 1);
 
   await Promise.all(lost.map((host) => host.kill()));
@@ -161,6 +162,36 @@ test("the same command restarts the member, and the backup continues", async () 
 
   assert.equal(await output(as("admin", "127.0.0.31", "get color --print-value-only")), "red");
   await backUp(fresh[0], 2);
+});
+
+test("verify and a recovery report CAs that a backup has not updated", async () => {
+  const verifyAfter = async (reason: string, ...flags: string[]): Promise<EtcdctlResponse> => {
+    const interrupt = new AbortController();
+    const where = [`--to=${backup.directory}`, `--key-file=${keyFile}`];
+    const args = ["backup", "run", ...where, `--endpoints=https://127.0.0.31:${client}`, ...flags];
+    args.push(`--credentials=${join(files, "admin")}`);
+    const result = ownCtl({ tool: "quorlet", args, interrupted: interrupt.signal });
+    await retryTransient(async () => {
+      await sleep(pollIntervalMs);
+      const archive = await findArchive(await openDestination(backup.directory, { keyFile }));
+      assert.equal(archive?.manifest.periods.at(-1)?.bundleOutdated, reason);
+    }, "the record").finally(() => interrupt.abort());
+    await output(result);
+    return await quorlet("backup", "verify", `--from=${backup.directory}`, `--key-file=${keyFile}`);
+  };
+
+  const failed = await verifyAfter("unavailable");
+  assert.equal(failed.code, 1);
+  assert.match(failed.stderr, /^Error: .* the revocations only up to 20\d\d-.*--include-cas/m);
+
+  const accepted = await verifyAfter("disabled", "--include-cas=false");
+  assert.equal(accepted.code, 0);
+  assert.match(accepted.stderr, /^Warning: .* the revocations only up to 20\d\d-/m);
+
+  const host = new SetupHost();
+  const drill = host.quorlet(["init", "--advertise=127.0.0.41", ...ports, ...source, "--drill"]);
+  const pattern = /the revocations only up to 20\d\d-.*repeat every later revocation/;
+  await drill.line({ pattern, timeoutMs }).finally(() => host.kill());
 });
 
 test("the directory of a lost member cannot remove the member that now has its address", async () => {
