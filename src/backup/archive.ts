@@ -11,7 +11,6 @@ import {
   type Period,
   parseName,
   segmentName,
-  segmentPrefix,
 } from "./format.ts";
 import { findReleases, withInferredHolds, withoutHolds } from "./holds.ts";
 import { decodeSegment, type Segment } from "./segment.ts";
@@ -63,6 +62,26 @@ export async function readManifest(destination: Destination, number: number): Pr
 export async function manifestNumbers(destination: Destination): Promise<number[]> {
   const names = (await destination.list(manifestPrefix)).map(({ name }) => parseName(name));
   return names.flatMap((name) => (name?.kind === "manifest" ? [name.number] : [])).reverse();
+}
+
+/**
+ * Reads a manifest that proves that no later one has been removed. Manifests are removed in the
+ * order of their numbers, except for checkpoints. If a later number was free before this call, it
+ * has therefore never been used, and no listing is needed to find the newest manifest.
+ *
+ * @returns undefined if the manifest is a checkpoint, or is missing or damaged.
+ */
+export async function readAnchor(
+  destination: Destination,
+  number: number,
+): Promise<Manifest | undefined> {
+  try {
+    const manifest = await readManifest(destination, number);
+    return manifest.checkpoints?.includes(number) ? undefined : manifest;
+  } catch (error) {
+    if (error instanceof BackupFileError) return undefined;
+    throw error;
+  }
 }
 
 /** @throws {BackupFileError} also for an intact segment that belongs elsewhere. */
@@ -119,6 +138,26 @@ export async function findArchive(destination: Destination): Promise<Archive | u
   }
 }
 
+/**
+ * Like `findArchive`, but usually without a listing.
+ * @returns `known` itself if there is no newer manifest.
+ */
+export async function refreshArchive(known: Archive): Promise<Archive | undefined> {
+  const { destination } = known;
+  let manifestNumber = known.manifestNumber;
+  while (await destination.has(manifestName(manifestNumber + 1))) manifestNumber++;
+
+  const manifest = await readAnchor(destination, manifestNumber);
+  if (manifest === undefined) {
+    const [newest] = await manifestNumbers(destination);
+    return newest === known.manifestNumber ? known : await findArchive(destination);
+  }
+
+  if (manifestNumber === known.manifestNumber) return known;
+  const archive = { destination, manifest, manifestNumber, damagedManifests: [] };
+  return await withHolds(await withLaterSegments(archive));
+}
+
 /** @throws {BackupError | DestinationError} */
 export async function openArchive(destination: Destination): Promise<Archive> {
   const archive = await findArchive(destination);
@@ -134,12 +173,7 @@ async function withLaterSegments(archive: Archive): Promise<Archive> {
   if (last === undefined) return archive;
 
   const nextName = ({ number, end }: Period): string => segmentName(number, end.segment + 1);
-  // Some services respond to the read of a missing object with "access denied".
-  if ((await destination.list(nextName(last))).length === 0) return archive;
-
-  const stored = await destination.list(segmentPrefix(last.number));
-  const names = new Set(stored.map(({ name }) => name));
-  while (names.has(nextName(last))) {
+  while (await destination.has(nextName(last))) {
     try {
       const { end } = await readSegment(archive, last.number, last.end.segment + 1);
       last = { ...last, end };

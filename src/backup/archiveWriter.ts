@@ -5,6 +5,7 @@ import { unreachable } from "../base/assert.ts";
 import {
   type Archive,
   manifestNumbers,
+  readAnchor,
   readManifest,
   readObject,
   withLastPeriod,
@@ -103,7 +104,7 @@ export class ArchiveWriter {
    * @throws {Superseded | DestinationError}
    */
   async append(content: SegmentContent, change: PeriodsChange): Promise<void> {
-    await this.#checkOwnership();
+    if (!(await this.#isStillOwner())) await this.#checkOwnership();
 
     const { end } = content;
     if (end.segment > this.period.end.segment) {
@@ -134,6 +135,17 @@ export class ArchiveWriter {
       if (oldest !== undefined) await this.destination.remove(manifestName(oldest));
       await this.commit(periods);
     }
+  }
+
+  /**
+   * Replaces the listing of `#checkOwnership` in the usual case. It reads the manifest before the
+   * last, because after a long pause the last one may have taken a number that was free again.
+   */
+  async #isStillOwner(): Promise<boolean> {
+    const { destination } = this;
+    if (!this.hasCommitted || (await destination.has(manifestName(this.#number + 1)))) return false;
+    const anchor = await readAnchor(destination, this.#number - 1);
+    return anchor?.writerId === this.#manifest.writerId;
   }
 
   /**
@@ -253,8 +265,10 @@ export class ArchiveWriter {
     const { checkpoints = [] } = this.#manifest;
     const old = numbers.slice(manifestsKept).filter((number) => !checkpoints.includes(number));
     try {
-      for (const number of old.slice(-removalsPerCommitMax)) {
+      // `readAnchor` relies on this order.
+      for (const number of old.toReversed().slice(0, removalsPerCommitMax)) {
         await this.destination.remove(manifestName(number));
+        this.#numbers = this.#numbers?.filter((one) => one !== number);
       }
     } catch (error) {
       if (!(error instanceof DestinationError)) throw error;

@@ -143,15 +143,13 @@ const padded = (value: number, digits: number): string => `${value}`.padStart(di
 
 export const manifestPrefix = "manifest-";
 export const manifestName = (number: number): string => `${manifestPrefix}${padded(number, 12)}`;
-export const segmentPrefix = (period: number): string => `segment-${padded(period, 6)}-`;
 export const segmentName = (period: number, number: number): string =>
-  `${segmentPrefix(period)}${padded(number, 12)}`;
+  `segment-${padded(period, 6)}-${padded(number, 12)}`;
 export const snapshotName = (period: number, revision: number, timeMs: number): string =>
   `snapshot-${padded(period, 6)}-${padded(revision, 12)}-${timeMs}.db.gz`;
 export const bundleName = (period: number, id: string): string => `cas-${padded(period, 6)}-${id}`;
-export const releasePrefix = "release-";
 export const releaseName = (period: number, backupId: string): string =>
-  `${releasePrefix}${padded(period, 6)}-${backupId}`;
+  `release-${padded(period, 6)}-${backupId}`;
 
 export type ParsedName =
   | { readonly kind: "manifest"; readonly number: number }

@@ -10,7 +10,6 @@ import {
   type Manifest,
   type Period,
   releaseName,
-  releasePrefix,
 } from "./format.ts";
 
 /**
@@ -44,11 +43,11 @@ export async function findReleases(
   destination: Destination,
   { backupId, periods }: Manifest,
 ): Promise<number[]> {
-  const held = periods.filter(isHeld).map(({ number }) => number);
-  if (held.length === 0) return [];
-
-  const names = new Set((await destination.list(releasePrefix)).map(({ name }) => name));
-  return held.filter((number) => names.has(releaseName(number, backupId)));
+  const released: number[] = [];
+  for (const { number } of periods.filter(isHeld)) {
+    if (await destination.has(releaseName(number, backupId))) released.push(number);
+  }
+  return released;
 }
 
 export const withoutHolds = (periods: readonly Period[], released: readonly number[]): Period[] =>

@@ -1,6 +1,6 @@
 // Waits until this process may write to a destination, by performing the actions of takeover.ts.
 import { EtcdError } from "../base/errors.ts";
-import { type Archive, findArchive, manifestNumbers } from "./archive.ts";
+import { type Archive, findArchive, refreshArchive } from "./archive.ts";
 import { type Runtime, sharesScope } from "./clocks.ts";
 import type { Destination } from "./destination/destination.ts";
 import type { HistoryGap } from "./follower.ts";
@@ -95,11 +95,10 @@ export class Standby {
     const { destination, runtime, onArchive } = this.#options;
     const previous = this.#archive;
     const startMs = runtime.uptimeMs();
-    const isKnown =
-      previous !== undefined &&
-      kind === "backup" &&
-      (await manifestNumbers(destination))[0] === previous.manifestNumber;
-    const archive = isKnown ? previous : await findArchive(destination);
+    const archive =
+      previous !== undefined && kind === "backup"
+        ? await refreshArchive(previous)
+        : await findArchive(destination);
 
     let ageMs = 0;
     if (previous === undefined || archive?.manifestNumber !== previous.manifestNumber) {

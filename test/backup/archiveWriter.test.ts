@@ -2,13 +2,19 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
-import { findArchive, manifestNumbers, openArchive } from "../../src/backup/archive.ts";
+import {
+  findArchive,
+  manifestNumbers,
+  openArchive,
+  refreshArchive,
+} from "../../src/backup/archive.ts";
 import { ArchiveWriter, Superseded } from "../../src/backup/archiveWriter.ts";
 import { systemRuntime } from "../../src/backup/clocks.ts";
 import type { Destination } from "../../src/backup/destination/destination.ts";
 import { openDestination } from "../../src/backup/destination/open.ts";
 import { withMethods } from "../../src/backup/destination/plain.ts";
 import { manifestName, snapshotName } from "../../src/backup/format.ts";
+import { withNewPeriod } from "../../src/backup/periods.ts";
 import { Timeline } from "../../src/backup/timeline.ts";
 
 const newDestination = (): Promise<Destination> => openDestination(tempDir(), { write: true });
@@ -52,6 +58,7 @@ test("a writer removes its manifest from a backup that was mounted directly befo
   let mounts = false;
   const writer = await startWriter({
     location: own.location,
+    has: (name) => current.has(name),
     list: (prefix) => current.list(prefix),
     read: (name) => current.read(name),
     remove: (name) => current.remove(name),
@@ -127,4 +134,83 @@ test("a writer that has stored nothing removes no manifest because of a foreign 
   await real.create(manifestName(1), foreign.read(manifestName(1)));
   await assert.rejects(writer.commit([]));
   assert.deepEqual(await manifestNumbers(real), [2, 1]);
+});
+
+/** Stores a manifest as the flush of an idle cluster does. */
+async function flush(writer: ArchiveWriter, times = 1): Promise<void> {
+  const content = { end: writer.period.end } as Parameters<ArchiveWriter["append"]>[0];
+  for (let count = 0; count < times; count++) await writer.append(content, (periods) => periods);
+}
+
+async function startFlushing(destination: Destination, flushes: number): Promise<ArchiveWriter> {
+  const writer = await newWriter(destination);
+  if (writer.manifest.periods.length === 0) {
+    const head = { clusterId: "1", historyId: undefined, revision: 1, receivedMs: 1, sentMs: 1 };
+    await writer.commit(withNewPeriod([], { head, gap: undefined, reclaim: undefined }));
+  }
+  await flush(writer, flushes);
+  return writer;
+}
+
+test("neither a flush nor a process that follows it lists the destination", async (t) => {
+  const destination = await newDestination();
+  const writer = await startFlushing(destination, 2);
+  let followed = await openArchive(destination);
+  const list = t.mock.method(destination, "list");
+
+  for (const flushes of [1, 2, 0, 1, 1]) {
+    await flush(writer, flushes);
+    followed = (await refreshArchive(followed)) ?? assert.fail();
+    assert.equal(followed.manifest.writer?.timeMs, writer.manifest.writer?.timeMs);
+  }
+
+  assert.equal(list.mock.callCount(), 0);
+  assert.equal(followed.manifestNumber, 8);
+  assert.deepEqual(await manifestNumbers(destination), [8, 7, 6, 1]);
+});
+
+test("a flush notices a successor, however many manifests either of them has stored", async () => {
+  for (const own of [0, 1, 2]) {
+    for (const others of [1, 2, 3, 4, 5]) {
+      const destination = await newDestination();
+      const writer = await startFlushing(destination, own);
+      const followed = await openArchive(destination);
+      const successor = await startFlushing(destination, others);
+
+      await assert.rejects(flush(writer), Superseded, `${own} and ${others} flushes`);
+      const refreshed = await refreshArchive(followed);
+      assert.equal(refreshed?.manifestNumber, 1 + own + others);
+      await flush(successor);
+    }
+  }
+});
+
+test("a flush that took a free number after a suspension is the writer's last", async () => {
+  for (const own of [0, 1, 2]) {
+    const real = await newDestination();
+    let suspension: (() => Promise<unknown>) | undefined;
+    const create: Destination["create"] = async (name, content) => {
+      await suspension?.();
+      return await real.create(name, content);
+    };
+    const writer = await startFlushing(withMethods(real, { create }), own);
+
+    suspension = () => startFlushing(real, 5);
+    await flush(writer);
+    suspension = undefined;
+
+    await assert.rejects(flush(writer), Superseded, `${own} flushes`);
+  }
+});
+
+test("a flush notices a volume whose backup has the same manifest numbers", async () => {
+  const own = await newDestination();
+  const mounted = await newDestination();
+  await startFlushing(mounted, 3);
+  const volume = withMethods(own, {});
+  const writer = await startFlushing(volume, 3);
+
+  Object.assign(volume, withMethods(mounted, {}));
+  await assert.rejects(flush(writer), Superseded);
+  assert.deepEqual(await manifestNumbers(mounted), [4, 3, 2, 1]);
 });

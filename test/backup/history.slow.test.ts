@@ -43,6 +43,10 @@ class Suspension {
 
   readonly destination = (real: Destination): Destination =>
     withMethods(real, {
+      has: async (name) => {
+        await this.#resumed;
+        return await real.has(name);
+      },
       list: async (prefix) => {
         await this.#resumed;
         return await real.list(prefix);
@@ -354,10 +358,11 @@ describe("the history of a backup", { concurrency: 4 }, () => {
       const current = (): Destination => (isMounted ? mounted : real);
       return {
         location: real.location,
-        list: (prefix) => {
-          isMounted ||= mounts && prefix === "manifest-";
-          return current().list(prefix);
+        has: (name) => {
+          isMounted ||= mounts;
+          return current().has(name);
         },
+        list: (prefix) => current().list(prefix),
         read: (name) => current().read(name),
         create: (name, content) => current().create(name, content),
         remove: (name) => current().remove(name),

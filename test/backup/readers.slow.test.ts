@@ -91,6 +91,7 @@ describe("a running backup", { concurrency: 4 }, () => {
     let requests = 0;
     const destination = (real: Destination): Destination =>
       withMethods(real, {
+        has: (name) => real.has(name).finally(() => requests++),
         list: (prefix) => real.list(prefix).finally(() => requests++),
         create: (name, content) => real.create(name, content).finally(() => requests++),
       });

@@ -235,6 +235,7 @@ test("failed and unacknowledged writes to the destination leave a valid backup w
   const destination = (real: Destination): Destination => ({
     location: real.location,
     read: (name) => real.read(name),
+    has: (name) => real.has(name),
     list: (prefix) => real.list(prefix),
     remove: (name) => real.remove(name),
     create: async (name, content) => {

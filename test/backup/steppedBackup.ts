@@ -54,6 +54,10 @@ class MemoryDestination implements Destination {
     yield bytes;
   }
 
+  async has(name: string): Promise<boolean> {
+    return this.files.has(name);
+  }
+
   async list(prefix = ""): Promise<StoredObject[]> {
     return this.names(prefix).map((name) => ({ name, bytes: this.files.get(name)?.length ?? 0 }));
   }

@@ -152,6 +152,7 @@ export class VirtualHost implements Runtime {
         if (bytes === undefined) throw new DestinationError("missing", `${name} is missing`);
         yield bytes;
       },
+      has: (name) => request(() => files.has(name)),
       list: (prefix = "") =>
         request(() =>
           [...files]

@@ -22,7 +22,9 @@ export interface Destination {
   create(name: string, content: Chunks): Promise<boolean>;
   /** Ending the iteration early releases the file or connection. */
   read(name: string): AsyncIterable<Uint8Array>;
-  /** The objects whose name starts with `prefix`, sorted by name. */
+  /** Whether the object exists. The cost does not depend on the number of objects. */
+  has(name: string): Promise<boolean>;
+  /** The objects whose name starts with `prefix`, sorted by name. A directory reads all names. */
   list(prefix?: string): Promise<StoredObject[]>;
   /** Succeeds if the object is missing. */
   remove(name: string): Promise<void>;

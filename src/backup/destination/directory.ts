@@ -98,6 +98,11 @@ export class DirectoryDestination implements Destination {
     }
   }
 
+  async has(name: string): Promise<boolean> {
+    const found = fs.stat(this.#resolvePath(name)).catch(ignoreMissing);
+    return (await this.#attempt(`find ${name} in`, found))?.isFile() === true;
+  }
+
   async list(prefix = ""): Promise<StoredObject[]> {
     const all = await this.#attempt("list", fs.readdir(this.location));
     const names = all.filter((name) => name.startsWith(prefix) && isObjectName(name));

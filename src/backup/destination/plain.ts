@@ -32,6 +32,7 @@ export const withMethods = (inner: Destination, methods: Partial<Destination>): 
   location: inner.location,
   create: (name, content) => inner.create(name, content),
   read: (name) => inner.read(name),
+  has: (name) => inner.has(name),
   list: (prefix) => inner.list(prefix),
   remove: (name) => inner.remove(name),
   ...methods,

@@ -89,9 +89,7 @@ export class S3Destination implements Destination {
       } catch (error) {
         // If the right to list is limited to a path, some services deny reads of missing objects.
         const isDenied = hasCode(error, "AccessDenied");
-        const isMissing = isDenied
-          ? !(await this.list(name)).some((object) => object.name === name)
-          : hasCode(error, "NoSuchKey");
+        const isMissing = isDenied ? !(await this.has(name)) : hasCode(error, "NoSuchKey");
         if (isMissing) {
           throw new DestinationError("missing", `${name} is missing from ${this.location}`);
         }
@@ -99,6 +97,11 @@ export class S3Destination implements Destination {
         if (!(isDenied && mayRepeat)) throw this.#wrapError(`read ${name} from`, error);
       }
     }
+  }
+
+  /** A listing needs no other right than usual, whereas a missing object's HEAD can be denied. */
+  async has(name: string): Promise<boolean> {
+    return (await this.list(name)).some((object) => object.name === name);
   }
 
   async list(prefix = ""): Promise<StoredObject[]> {

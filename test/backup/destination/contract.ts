@@ -22,8 +22,11 @@ export function testDestination(openEmpty: () => Promise<Destination>): void {
     assert.deepEqual(await namesIn(destination), ["a", "b-1", "b-2"]);
     const [empty, five] = await destination.list("b-");
     assert.equal(Number(five?.bytes) - Number(empty?.bytes), 5);
+    assert.equal(await destination.has("b-2"), true);
+    assert.equal(await destination.has("b"), false);
     await destination.remove("b-2");
     await destination.remove("b-2");
+    assert.equal(await destination.has("b-2"), false);
     assert.deepEqual(await namesIn(destination, "b-"), ["b-1"]);
     await assert.rejects(readAll(destination, "b-2"), { kind: "missing", message: /b-2/ });
   });
