@@ -1,6 +1,7 @@
 // The messages of a server stream as an async iterator. The member sends more as they are read.
 import type { EtcdError } from "../base/errors.ts";
-import type { Channel, ClientStream, StreamOptions } from "./connection/channel.ts";
+import type { Channel, ClientStream, StreamOptions, StreamReader } from "./connection/channel.ts";
+import { errReconnected } from "./connection/retry.ts";
 import { pauseIfDue } from "./timeSlice.ts";
 
 interface StreamCall {
@@ -20,25 +21,32 @@ export async function* readServerStream(
   const messages: Uint8Array[] = [];
   let end: { readonly error: EtcdError | undefined } | undefined;
   let wake = (): void => {};
+  // Until its first message, a stream without further requests can move to a new connection.
+  let mayReopen = onOpen === undefined;
 
-  const stream: ClientStream = channel.stream(
-    path,
-    {
-      onMessage: (message) => {
-        messages.push(message.slice());
-        stream.pause();
-        wake();
-      },
-      onEnd: (error) => {
-        end = { error };
-        wake();
-      },
+  const reader: StreamReader = {
+    onMessage: (message) => {
+      mayReopen = false;
+      messages.push(message.slice());
+      stream.pause();
+      wake();
     },
-    options,
-  );
-  stream.send(request);
-  if (onOpen === undefined) stream.halfClose();
-  else onOpen(stream);
+    onEnd: (error) => {
+      if (mayReopen && error === errReconnected) stream = open();
+      else end = { error };
+      wake();
+    },
+  };
+
+  function open(): ClientStream {
+    const opened = channel.stream(path, reader, options);
+    opened.send(request);
+    if (onOpen === undefined) opened.halfClose();
+    else onOpen(opened);
+    return opened;
+  }
+
+  let stream = open();
 
   try {
     for (;;) {

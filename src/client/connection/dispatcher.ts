@@ -13,7 +13,12 @@ import { afterTurn, quietTimer, realTime } from "../platform.ts";
 import { onAbort } from "../signals.ts";
 import type { BatchStream } from "./batchStream.ts";
 import type { BatchChannelLimits } from "./channelLimits.ts";
-import type { ConnectionHooks, MemberConnection, PendingCall } from "./memberConnection.ts";
+import type {
+  ConnectionHooks,
+  MemberConnection,
+  PendingCall,
+  UnsentCall,
+} from "./memberConnection.ts";
 import { type Failover, MemberPool, type MemberPoolHooks } from "./memberPool.ts";
 import { classifyCall, maySucceedElsewhere } from "./verdict.ts";
 import { WaitingCalls } from "./waitingCalls.ts";
@@ -113,6 +118,21 @@ export class Dispatcher {
   onResponse(call: PendingCall, response: Uint8Array): void {
     this.#release(call);
     call.resolve(response);
+    this.sendWaiting();
+  }
+
+  /** These calls have had no effect, so they count as never sent. They precede the waiting ones. */
+  onReturned(calls: readonly UnsentCall[]): void {
+    for (const { call } of calls) {
+      call.attempts--;
+      call.sentOn = undefined;
+    }
+
+    if (this.closed) {
+      for (const { call } of calls) this.#fail(call, clientClosed());
+      return;
+    }
+    this.#waiting.prepend(calls);
     this.sendWaiting();
   }
 

@@ -11,6 +11,8 @@ export function framed(message: Uint8Array): Uint8Array {
   return frame;
 }
 
+export const unframed = (frame: Uint8Array): Uint8Array => frame.subarray(prefixBytes);
+
 /** Assembles messages from chunks of any size. */
 export class MessageCollector {
   #chunks: Uint8Array[] = [];

@@ -13,6 +13,7 @@ export const checksPerSilence = 5;
 interface MeasuredConnection {
   readonly isBusy: boolean;
   readonly wasOpen: boolean;
+  readonly acceptsCalls: boolean;
   readonly health: { probe(): Promise<void> };
   calls(): Iterable<{ readonly attempts: number }>;
   onClose(reason: string): void;
@@ -95,8 +96,15 @@ export class Liveness {
     const mayBeReceiving = this.hidesProgress && this.isProbeOverdue && this.#expectsLongMessage;
     if (!hasProgress && !mayBeReceiving) this.quietChecks++;
 
-    if (this.quietChecks === quietChecksMax) void this.#connection.health.probe();
+    if (this.quietChecks === quietChecksMax) this.#askForActivity();
     return this.quietChecks === checksPerSilence;
+  }
+
+  /** A draining connection carries no probe, and a call on it may take long. */
+  #askForActivity(): void {
+    const transport = this.#transport;
+    if (this.#connection.acceptsCalls) void this.#connection.health.probe();
+    else transport?.ping?.();
   }
 
   get #hasRepeatedRead(): boolean {

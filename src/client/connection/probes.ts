@@ -12,6 +12,7 @@ import { handshakeMsDefault, type Transport } from "./transport.ts";
 /** The credit of a stream. Only its first message is read. */
 const creditBytes = 65_536;
 const errClosed = new EtcdError(StatusCode.canceled, "the connection was closed");
+const errReturned = new EtcdError(StatusCode.canceled, "the connection is draining");
 const errAvoided = new EtcdError(StatusCode.unimplemented, "a proxy closes at this request");
 
 export interface ProbeRequest {
@@ -121,6 +122,11 @@ export class Probes {
     if (isInterrupted) this.#onInterrupted(probe);
     probe.reject(toError(failure));
     return true;
+  }
+
+  /** A probe that the server has not processed says nothing about the member or a proxy. */
+  onReturned(id: number): void {
+    this.#take(id)?.reject(errReturned);
   }
 
   /** Only the first probe can be the cause. Later ones fail with the connection. */

@@ -29,7 +29,7 @@ export function isTransient(error: unknown): boolean {
 
 /** The error if a member ends a stream that should continue. */
 export const errStreamEnded = new EtcdError(StatusCode.unavailable, "the stream was ended");
-/** Ends the streams of a working connection that is replaced, as for a renewed certificate. */
+/** Ends the streams of a working connection that is replaced, as after a GOAWAY. */
 export const errReconnected = new EtcdError(StatusCode.unavailable, "the client has reconnected");
 
 /**

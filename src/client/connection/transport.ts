@@ -46,6 +46,13 @@ export interface Transport {
   readonly cancelCount: number;
 }
 
+/** A call that the server has not processed, or a stream that must be opened again. */
+export interface ReturnedRequest {
+  readonly id: number;
+  /** The message of a call. */
+  readonly message?: Uint8Array | undefined;
+}
+
 export interface TransportListener extends ResponseVisitor {
   /** Aborted when the connection ends. The transport must then close, or stop connecting. */
   readonly signal: AbortSignal;
@@ -56,6 +63,11 @@ export interface TransportListener extends ResponseVisitor {
   onBatch(batch: unknown): void;
   /** The member has sent something, so it is not silent. `onBatch` implies this. */
   onActivity(): void;
+  /**
+   * The server accepts no further requests. This may be repeated with further `returned` ones.
+   * @param returned oldest first. The transport has forgotten them.
+   */
+  onGoAway(returned?: readonly ReturnedRequest[]): void;
   /**
    * Only the first call has an effect.
    * @param code see RFC 6455, section 7.4.

@@ -2,11 +2,9 @@
 // calls.
 import { copyBytes } from "../../base/bytes.ts";
 import { ProcessHold } from "../platform.ts";
-import type { PendingCall } from "./memberConnection.ts";
+import type { PendingCall, UnsentCall } from "./memberConnection.ts";
 
-interface Waiting {
-  readonly call: PendingCall;
-  readonly message: Uint8Array;
+interface Waiting extends UnsentCall {
   /** The value of `#rejections` when the call was added. */
   readonly rejections: number;
 }
@@ -14,13 +12,15 @@ interface Waiting {
 export class WaitingCalls {
   /** The calls by ID, oldest first. */
   readonly #calls = new Map<number, Waiting>();
+  /** These precede `#calls`. They are kept apart, because that may be too long to be rebuilt. */
+  #returned = new Map<number, Waiting>();
   readonly #hold = new ProcessHold();
   #rejections = 0;
   /** For each connection, the number of its last rejection. */
   readonly #rejected = new Map<string, number>();
 
   get count(): number {
-    return this.#calls.size;
+    return this.#returned.size + this.#calls.size;
   }
 
   add(call: PendingCall, message: Uint8Array): void {
@@ -28,18 +28,27 @@ export class WaitingCalls {
     this.#hold.set(true);
   }
 
+  /** Adds calls that are older than all others. It takes ownership of their messages. */
+  prepend(calls: readonly UnsentCall[]): void {
+    const rejections = this.#rejections;
+    const all = [...calls.map((one) => ({ ...one, rejections })), ...this.#returned.values()];
+    this.#returned = new Map(all.map((one) => [one.call.id, one]));
+    this.#hold.set(this.count > 0);
+  }
+
   delete(id: number): void {
-    this.#calls.delete(id);
+    if (!this.#calls.delete(id)) this.#returned.delete(id);
     this.#hold.set(this.count > 0);
   }
 
   takeFirst(): Waiting | undefined {
-    const [first] = this.#calls.values();
+    const [first] = (this.#returned.size > 0 ? this.#returned : this.#calls).values();
     if (first !== undefined) this.delete(first.call.id);
     return first;
   }
 
   *calls(): Generator<PendingCall, void> {
+    for (const { call } of this.#returned.values()) yield call;
     for (const { call } of this.#calls.values()) yield call;
   }
 
@@ -64,7 +73,7 @@ export class WaitingCalls {
 
   /** Removes and returns the selected calls, or all. */
   take(isWanted: (waiting: Waiting) => boolean = () => true): readonly Waiting[] {
-    const taken = [...this.#calls.values()].filter(isWanted);
+    const taken = [...this.#returned.values(), ...this.#calls.values()].filter(isWanted);
     for (const { call } of taken) this.delete(call.id);
     return taken;
   }

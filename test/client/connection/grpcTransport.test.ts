@@ -11,7 +11,7 @@ import {
   errServiceNotServed,
   errTimeout,
 } from "../../../src/base/errors.ts";
-import { isTransient } from "../../../src/client/connection/retry.ts";
+import { errReconnected, isTransient } from "../../../src/client/connection/retry.ts";
 import type { SocketChannel } from "../../../src/client/connection/socketChannel.ts";
 
 const put = "/etcdserverpb.KV/Put";
@@ -95,7 +95,7 @@ test("GOAWAY ends a stream, and a write in progress still completes", async (t) 
   const ended = new Promise((onEnd) => cluster.channel.stream(range, { onMessage() {}, onEnd }));
 
   assert.deepEqual(await cluster.call(put, message), message);
-  assert.match(`${await ended}`, /the connection is draining/);
+  assert.equal(await ended, errReconnected);
 });
 
 test("a stream that the server cancels ends with a temporary error", async (t) => {

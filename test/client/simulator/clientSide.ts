@@ -1,8 +1,8 @@
 // The transport of a simulated connection, with what each platform can tell about its progress.
 import { emptyBytes } from "../../../src/base/bytes.ts";
-import { StatusCode } from "../../../src/base/errors.ts";
 import {
   type CallHead,
+  type ReturnedRequest,
   type Transport,
   type TransportListener,
   whenClosed,
@@ -20,8 +20,6 @@ interface Attempt {
   readonly platform: Platform;
   readonly timeoutMs: number;
 }
-
-export const draining = { code: StatusCode.unavailable, message: "the connection is draining" };
 
 /** No stream has this ID, so the client ignores its messages. */
 const unusedId = 2 ** 32 - 1;
@@ -42,6 +40,8 @@ export class ClientSide implements Transport {
   readonly #time: VirtualTime;
   readonly #handshakeTimer: VirtualTimer;
   readonly #paths: string[] = [];
+  /** The calls and streams so far, if the transport is gRPC. */
+  readonly #requests: ReturnedRequest[] = [];
   #isDraining = false;
   /** What has arrived of the current message. */
   #messageBytes = 0;
@@ -69,7 +69,7 @@ export class ClientSide implements Transport {
     return this.#isDraining && this.isGrpc ? 0 : 2_000;
   }
 
-  #onPacket({ atClient, marks, bytes }: Packet): void {
+  #onPacket({ atClient, marks, bytes, acceptedCount }: Packet): void {
     const listener = this.#listener;
     if (listener.signal.aborted) return;
 
@@ -79,14 +79,23 @@ export class ClientSide implements Transport {
       listener.onOpen(this);
     }
     if (marks === "goAway") this.#isDraining = true;
-    if (marks === "goAway" && this.isGrpc) this.#send((member) => member.onDrainAcknowledged());
 
     if (atClient !== undefined || this.isGrpc) listener.onActivity();
     atClient?.(listener);
+    if (marks === "goAway") this.#onGoAway(acceptedCount);
     this.#messageBytes += bytes;
     if (atClient !== undefined) this.#onMessageEnd();
     // The client closes a draining WebSocket after the batch that completes its calls.
     if (this.#isDraining && !this.isGrpc) listener.onBatch(emptyBytes);
+  }
+
+  #onGoAway(acceptedCount = Number.POSITIVE_INFINITY): void {
+    const unprocessed = this.#requests.splice(acceptedCount);
+    const streams = this.#requests.filter(({ message }) => message === undefined);
+    for (const { id } of streams) this.cancel(id);
+
+    if (this.isGrpc) this.#send((member) => member.onDrainAcknowledged());
+    this.#listener.onGoAway([...unprocessed, ...streams]);
   }
 
   /** A browser learns how much it has received only from the size of its batches. */
@@ -112,24 +121,27 @@ export class ClientSide implements Transport {
   }
 
   call(head: CallHead, message: Uint8Array): void {
-    if (this.#failIfDraining(head.id)) return;
+    const kept = Uint8Array.prototype.slice.call(message);
+    if (!this.#begin({ id: head.id, message: kept })) return;
 
     const path = this.#paths[head.method] ?? "";
     this.hasSentPut ||= path === "/etcdserverpb.KV/Put";
-    const kept = Uint8Array.prototype.slice.call(message);
     const atMember = (member: Receiver): void => member.onCall(head, path, kept);
     this.#socket.write({ bytes: 20 + message.length, path, atMember });
   }
 
   open(head: OpenHead): void {
-    if (this.#failIfDraining(head.id)) return;
-    this.#send((member) => member.onOpen(head, this.#paths[head.method] ?? ""));
+    if (!this.#begin({ id: head.id })) return;
+
+    const path = this.#paths[head.method] ?? "";
+    this.#socket.write({ bytes: 20, path, atMember: (member) => member.onOpen(head, path) });
   }
 
-  #failIfDraining(id: number): boolean {
-    if (this.callsMax > 0) return false;
-    this.#time.after(0, () => this.#listener.onFailure(id, draining));
-    return true;
+  /** @returns false if the connection is draining, and returns the request. */
+  #begin(request: ReturnedRequest): boolean {
+    if (this.callsMax === 0) this.#time.after(0, () => this.#listener.onGoAway([request]));
+    else if (this.isGrpc) this.#requests.push(request);
+    return this.callsMax > 0;
   }
 
   cancel(id: number): void {

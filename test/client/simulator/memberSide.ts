@@ -61,7 +61,6 @@ import {
 import { Writer } from "../../../src/protocol/proto/writer.ts";
 import type { ModelStore } from "./busy/store.ts";
 import { callStore, isStoreCall, openStoreStream, type StoreStream } from "./busy/storeService.ts";
-import { draining } from "./clientSide.ts";
 import { type ModelMember, slowMs } from "./cluster.ts";
 import type { Greeting, Receiver, SimSocket } from "./network.ts";
 import { applyFilter, createStatusFailure, isEtcdPath, type ProxyOptions } from "./proxy.ts";
@@ -138,6 +137,7 @@ export class MemberSide implements Receiver {
   #isWebSocket = false;
   #isDrainAcknowledged = false;
   #cancelCount = 0;
+  #requestCount = 0;
 
   constructor(member: ModelMember, socket: SimSocket, proxy?: ProxyOptions) {
     this.member = member;
@@ -146,6 +146,8 @@ export class MemberSide implements Receiver {
     member.sides.add(this);
 
     socket.on("data", ({ atMember, bytes, marks, path }) => {
+      if (path !== undefined && !this.#acceptRequest()) return;
+
       // A proxy responds to these itself.
       const isForProxy = marks === "ping" || this.#applyFilter(path) !== undefined;
       const isHeld = this.member.condition === "frozen" && this.#isGreeted && !isForProxy;
@@ -160,6 +162,17 @@ export class MemberSide implements Receiver {
       if (this.#heartbeat !== undefined) this.#heartbeat.run = undefined;
     });
     if (this.#isRunning) socket.resume();
+  }
+
+  /** @returns false if the proxy has retired the connection before. */
+  #acceptRequest(): boolean {
+    const acceptedCount = this.#proxy?.requestsMax ?? Number.POSITIVE_INFINITY;
+    this.#requestCount++;
+    if (this.#requestCount === acceptedCount) {
+      this.#socket.write({ bytes: 17, marks: "goAway", acceptedCount });
+      this.member.cluster.listener.onRetired?.(this);
+    }
+    return this.#requestCount <= acceptedCount;
   }
 
   /** Whether the process at this end of the connection runs. */
@@ -212,13 +225,9 @@ export class MemberSide implements Receiver {
   }
 
   #drain(): void {
-    if (this.#proxy === undefined) {
-      const atClient = (listener: TransportListener): void => listener.onGoAway?.();
-      this.#socket.write({ bytes: 20, marks: "goAway", ...(this.#isWebSocket && { atClient }) });
-    }
-    // With gRPC, it is the client that ends its streams at the announcement.
-    const failure = this.#isWebSocket || this.#proxy !== undefined ? errStopped : draining;
-    for (const id of this.#streams.keys()) this.#fail(id, failure);
+    if (this.#proxy === undefined) this.#socket.write({ bytes: 20, marks: "goAway" });
+    // With gRPC, the client has already ended its streams when these failures arrive.
+    for (const id of this.#streams.keys()) this.#fail(id, errStopped);
   }
 
   /** A gRPC connection ends with its last call. */
@@ -288,6 +297,7 @@ export class MemberSide implements Receiver {
   onCancel(id: number): void {
     this.#cancelCount++;
     this.#forget(id);
+    this.#closeIfDrained();
   }
 
   onCall({ id, requiresLeader }: CallHead, path: string, message: Uint8Array): void {
@@ -658,6 +668,7 @@ export class MemberSide implements Receiver {
   #fail(id: number, failure: Failure): void {
     this.#forget(id);
     this.#send((listener) => listener.onFailure(id, failure));
+    this.#closeIfDrained();
   }
 
   #forget(id: number): void {

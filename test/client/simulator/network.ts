@@ -32,7 +32,9 @@ export interface Packet {
   readonly atClient?: (listener: TransportListener) => void;
   /** A member's first packet completes the handshake, and a later one may announce its stop. */
   readonly marks?: "greeting" | "goAway" | "ping";
-  /** The path of a call, which a proxy may examine. */
+  /** With "goAway": the number of requests that the server processes. Default: all. */
+  readonly acceptedCount?: number;
+  /** The path of a call or stream, which a proxy may examine. */
   readonly path?: string;
 }
 

@@ -18,6 +18,8 @@ export interface ProxyOptions {
   readonly filter: (typeof proxyFilters)[number] | "forwards";
   /** With `closes`: the only services that it admits, if these are not all of etcd's. */
   readonly services?: readonly string[];
+  /** It retires a connection with this request, as nginx does, and ignores later ones. */
+  readonly requestsMax?: number;
 }
 
 export const isEtcdPath = (path: string): boolean => path.startsWith("/etcdserverpb.");

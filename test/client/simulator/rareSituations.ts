@@ -132,5 +132,8 @@ export function drawScenarioOfSeed(seed: number, random: Prng): Scenario {
   }
 
   const isWanted = seed % 5 === 0 ? situations[(seed / 5) % situations.length] : undefined;
-  return { ...drawUntil(random, isWanted ?? (() => true)), isRestoredFileOlder: seed % 3 === 0 };
+  const scenario = drawUntil(random, isWanted ?? (() => true));
+  const retires = scenario.proxy !== undefined && seed % 3 === 1;
+  const proxy = retires ? { ...scenario.proxy, requestsMax: 25 } : scenario.proxy;
+  return { ...scenario, proxy, isRestoredFileOlder: seed % 3 === 0 };
 }

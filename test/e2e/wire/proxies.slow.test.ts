@@ -8,12 +8,16 @@ import { type TestContext, test } from "node:test";
 import { Child } from "../../../bench/harness/child.ts";
 import { initialClusterFlag, MemberProcess } from "../../../bench/harness/memberProcess.ts";
 import { freePorts } from "../../../bench/harness/ports.ts";
+import { utf8Text } from "../../../src/base/bytes.ts";
 import { silentLog } from "../../../src/base/ports.ts";
+import { connect } from "../../../src/client/connect.ts";
+import { Cluster } from "../../../src/cluster/cluster.ts";
 import { fetchMembers } from "../../../src/server/peers/fetchMembers.ts";
 import { PeerTls } from "../../../src/server/tls/peerTls.ts";
 import { ownCtl } from "../../cli/testEnvironment.ts";
 import { CertificateFolder, hasOpenssl } from "../../support/certificates.ts";
 import { projectRoot } from "../../support/paths.ts";
+import { retryTransient } from "../../support/turns.ts";
 
 const hasProxies = ["nginx", "haproxy"].every((name) => spawnSync(name, ["-v"]).status === 0);
 const skip = !(hasProxies && hasOpenssl()) && "no nginx, haproxy or openssl on the path";
@@ -121,6 +125,36 @@ for (const section of ["nginx, HTTP", "HAProxy, HTTP", "HAProxy, TCP"]) {
     );
   });
 }
+
+test("no call fails when nginx's grpc_pass retires the typed client's connections", {
+  skip,
+}, async (t) => {
+  await using cluster = await Cluster.start({ members: 1 });
+  using folder = new CertificateFolder();
+  const front = `127.0.0.1:${await freePorts(1)}`;
+  const location = `location / { grpc_pass ${cluster.endpoints}; }`;
+  const config = `server { listen ${front} http2; keepalive_requests 100; ${location} }`;
+  const nginx = startProxy("nginx", config, folder, "nginx.conf");
+  t.after(() => nginx.kill9());
+
+  await using client = connect(front);
+  await retryTransient(() => client.get("key"), "nginx listens", timeoutMs);
+  await using lease = await client.lease({ ttl: 60 });
+  const watch = client.watch({ prefix: "key/" });
+  await watch.ready();
+
+  const keys = Array.from({ length: 600 }, (_, i) => `key/${i}`);
+  await Promise.all(keys.map((key) => client.put(key, "", { lease: lease.id })));
+
+  const written: string[] = [];
+  for await (const { pair } of watch) {
+    written.push(utf8Text(pair.key));
+    if (written.length === keys.length) break;
+  }
+  assert.deepEqual(written.toSorted(), keys.toSorted());
+  const { pairs } = await client.getAll({ prefix: "key/" });
+  assert.deepEqual(new Set(pairs.map(({ version }) => version)), new Set([1]));
+});
 
 test("both ends log that a proxy drops the upgrade", { skip }, async (t) => {
   const [{ child }] = await startPair(t, "nginx, HTTP", (config) =>

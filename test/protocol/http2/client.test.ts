@@ -11,7 +11,12 @@ import { turnsUntil } from "../../support/turns.ts";
 
 type Serve = (stream: ServerHttp2Stream, note: string) => void;
 
-async function clientOf(t: TestContext, serve: Serve, options: ServerOptions = {}) {
+async function clientOf(
+  t: TestContext,
+  serve: Serve,
+  options: ServerOptions = {},
+  { onGoAway = (): void => {}, firstStreamId = 1 } = {},
+) {
   const server = createServer(options).listen(0, "127.0.0.1");
   server.on("stream", (stream: ServerHttp2Stream, { note }) => {
     stream.on("error", () => {});
@@ -30,12 +35,24 @@ async function clientOf(t: TestContext, serve: Serve, options: ServerOptions = {
   });
 
   return await new Promise<Http2Client>((resolve) => {
-    const client: Http2Client = new Http2Client(socket, () => resolve(client));
+    const client: Http2Client = new Http2Client(
+      socket,
+      () => resolve(client),
+      onGoAway,
+      firstStreamId,
+    );
   });
 }
 
 function sendRequest(client: Http2Client, note: string, body = Buffer.alloc(0)) {
-  const seen = { note: "", chunks: [] as Buffer[], bytes: 0, isOver: false, reads: true };
+  const seen = {
+    note: "",
+    chunks: [] as Buffer[],
+    bytes: 0,
+    isOver: false,
+    isUnprocessed: false,
+    reads: true,
+  };
   const head = { ":method": "POST", ":scheme": "http", ":authority": "a", ":path": "/", note };
   const request = client.request(Object.entries(head), {
     onHeaders: (fields) => {
@@ -46,8 +63,9 @@ function sendRequest(client: Http2Client, note: string, body = Buffer.alloc(0)) 
       seen.bytes += chunk.length;
       if (seen.reads) request.requestMore();
     },
-    onClose: () => {
+    onClose: (isUnprocessed) => {
       seen.isOver = true;
+      seen.isUnprocessed = isUnprocessed;
     },
   });
 
@@ -120,6 +138,20 @@ test("a reset ends one stream, and a server that shuts down completes accepted r
   assert.equal(client.isOpen, false);
 
   assert.ok(sendRequest(client, "late").seen.isOver);
+});
+
+test("when the stream IDs run out, the requests that have none count as unprocessed", async (t) => {
+  const onGoAway = t.mock.fn();
+  const settings = { maxConcurrentStreams: 1 };
+  const client = await clientOf(t, echo, { settings }, { onGoAway, firstStreamId: 2 ** 31 - 3 });
+
+  const calls = ["a", "b", "c"].map((note) => sendRequest(client, note));
+  for (const call of calls) await call.over();
+
+  const outcomes = calls.map(({ seen }) => (seen.isUnprocessed ? "unprocessed" : seen.note));
+  assert.deepEqual(outcomes, ["a", "b", "unprocessed"]);
+  assert.equal(onGoAway.mock.callCount(), 1);
+  assert.equal(client.isOpen, false);
 });
 
 test("non-HTTP/2 bytes and truncated frames close the connection with a reason", async () => {
