@@ -29,6 +29,7 @@ import type { SeedConfig } from "./seedConfig.ts";
 import { SimMember } from "./simMember.ts";
 import { SimDisk } from "./storage/disk.ts";
 import { DurableRecord } from "./storage/durableRecord.ts";
+import { drawVolumes, type Volume } from "./storage/volume.ts";
 import { Trace, type TraceSink } from "./trace.ts";
 import type { World } from "./world.ts";
 
@@ -40,6 +41,12 @@ export interface SimOptions {
   readonly config: SeedConfig;
   readonly doubles: Doubles;
   readonly traceSink: TraceSink | undefined;
+}
+
+interface InitialDisk {
+  readonly durable: DurableRecord;
+  readonly membership: Membership;
+  readonly volume: Volume | undefined;
 }
 
 export class SimCluster {
@@ -112,10 +119,12 @@ export class SimCluster {
 
     // A joining member has an empty log, and learns the initial membership by replication.
     const none = { voters: [], outgoing: [], learners: [] };
+    const volumes = drawVolumes(random, config.features, ids.length);
     this.#all = new Map(
-      [...durables].map(([id, durable]) => {
+      [...durables].map(([id, durable], i) => {
         const initialMembers = voters.includes(id) ? membership : none;
-        return [id, this.#newMember(world, id, { durable, membership: initialMembers })];
+        const disk = { durable, membership: initialMembers, volume: volumes[i] };
+        return [id, this.#newMember(world, id, disk)];
       }),
     );
     this.members = voters.map((id) => this.#requireMember(id));
@@ -195,11 +204,7 @@ export class SimCluster {
     this.queue.runUntil(this.queue.nowUs + us);
   }
 
-  #newMember(
-    world: World,
-    id: MemberId,
-    { durable, membership }: { durable: DurableRecord; membership: Membership },
-  ): SimMember {
+  #newMember(world: World, id: MemberId, { durable, membership, volume }: InitialDisk): SimMember {
     const { queue, random, sites, config } = world;
     const { checkers } = this;
     const disk = new SimDisk(
@@ -209,6 +214,7 @@ export class SimCluster {
         random,
         sites,
         durable,
+        volume,
         config: config.disk,
         coldReadUs: config.features.coldReadUs,
         later: (delayUs, run) => member.later(delayUs, run),

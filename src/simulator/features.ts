@@ -26,6 +26,11 @@ const choices = {
   historyMs: [0, 1_000],
   quotaBytes: [0, 3_000, 20_000],
   corruptionCheckMs: [1_000, 4_000],
+  /** The least size of each member's disk during the faults; see storage/volume.ts. */
+  diskKib: [0, 40, 80, 160],
+  sharedDisk: [0, 1],
+  /** The number of revisions that the new cluster records as its retention-min. */
+  initialMinimum: [0, 30],
 
   /** Clients whose permissions change. */
   userClients: [0, 0, 1],
@@ -125,8 +130,8 @@ export function drawFeatures(random: Prng): Features {
   );
 }
 
-export const mayRunOutOfSpace = ({ quotaBytes, indexBytes }: Features): boolean =>
-  quotaBytes > 0 || indexBytes > 0;
+export const mayRunOutOfSpace = ({ quotaBytes, indexBytes, diskKib }: Features): boolean =>
+  quotaBytes > 0 || indexBytes > 0 || diskKib > 0;
 
 /** @param hasFaults the quota is raised when the faults end, so that the final checks can write. */
 export function buildQuotaSettings(
@@ -208,12 +213,16 @@ export function buildMemorySettings(
 }
 
 export function buildMaintenanceSettings(features: Features): Overrides<MemberSettings> {
-  const { historyMs, corruptionCheckMs: everyMs } = features;
+  const { historyMs, initialMinimum, corruptionCheckMs: everyMs } = features;
   return {
+    initialRetentionMin: initialMinimum > 0 ? `${initialMinimum} revisions` : "",
     dataChecks: { atStart: everyMs > 0, everyMs, compactedEveryMs: everyMs },
     autoCompaction: historyMs > 0 ? { mode: "periodic", periodMs: historyMs } : undefined,
   };
 }
+
+/** The members' rules for space count a KiB as a MiB, and an hour lasts two seconds. */
+const diskScale = { bytes: 1 / 1_024, time: 1 / 1_800 };
 
 /** Reads have small steps, between which others write. */
 export const readStep = { keys: 2, rows: 1, bytes: 1_000 };
@@ -225,6 +234,7 @@ export function buildThresholds(features: Features): Thresholds {
   const { stepRows, changedKeys, chunkKeys, watchRows, watchBytes } = features;
   return {
     downloadPages: 2,
+    ...(features.diskKib > 0 && { diskScale }),
     deferMs: features.timers,
     readBounds: {
       singleStepKeysMax: Math.max(1, features.singleStepKeys),

@@ -7,6 +7,7 @@ import { checkLightLoad } from "./checkers/lightLoad.ts";
 import { checkLoneClient } from "./checkers/loneClient.ts";
 import { checkProgress } from "./checkers/progress.ts";
 import { checkRegisters } from "./checkers/registerCalls.ts";
+import { checkFullDisks } from "./checkers/space.ts";
 import { Violation } from "./checkers/violation.ts";
 import { checkVoids } from "./checkers/voids.ts";
 import { SimCluster } from "./cluster.ts";
@@ -65,6 +66,7 @@ export function runSeed(seed: number, options: SeedOptions = {}): SeedResult {
     if (config.features.orderedClients > 0) checkVoids(cluster, random);
     if (config.features.smallWriteWindow === 3) checkLoneClient(cluster, random);
     else if (random.oneIn(lightLoadOneIn)) checkLightLoad(cluster, random);
+    if (config.features.diskKib > 0) checkFullDisks(cluster, random);
 
     cluster.checkers.finish();
     const { operations, keys } = cluster.workload;

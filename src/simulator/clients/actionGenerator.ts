@@ -73,8 +73,8 @@ export class ActionGenerator {
     return { kind: "put", key: this.#key(), value: this.#value(0) };
   }
 
-  largePut(): Action {
-    return { kind: "put", key: this.#key(), value: this.#value().padEnd(largeValueBytes, ".") };
+  largePut(key = this.#key()): Action {
+    return { kind: "put", key, value: this.#value().padEnd(largeValueBytes, ".") };
   }
 
   /** Records what a client read, for its later compares. */

@@ -1,7 +1,7 @@
 // Changes settings and quotas through any member, and compares the use of quotas with the history.
 
 import { features } from "../../base/features.ts";
-import type { MemberService } from "../../member/service.ts";
+import type { MemberService, ProposalCompletion } from "../../member/service.ts";
 import { QuotaLimit, quotaRequest, settingRequest } from "../../protocol/proto/configCodec.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
 import { CommandKind } from "../../state/apply/command.ts";
@@ -19,6 +19,8 @@ const tightPrefixes = [keysFrom, `${keysFrom}0`, `${keysFrom}1`];
 const loosePrefixes = ["n", "q/", "g/"];
 const looseBytes = 2 ** 40;
 const liftUs = 200_000;
+
+type OnEnd = (isApplied: boolean) => void;
 
 export class ConfigClient {
   readonly #world: World;
@@ -55,6 +57,11 @@ export class ConfigClient {
     this.#isRunning = false;
   }
 
+  set(service: MemberService, name: string, text: string, onEnd?: OnEnd): void {
+    const body = settingRequest.encode(new Writer(), { name, text });
+    this.#propose(service, CommandKind.setting, body, onEnd);
+  }
+
   #act({ id, applier }: SimMember, service: MemberService): void {
     const { random, sites } = this.#world;
     if (applier === undefined) return;
@@ -81,8 +88,7 @@ export class ConfigClient {
     };
 
     const [name, texts] = anyOf(this.#world, Object.entries(choices));
-    const body = settingRequest.encode(new Writer(), { name, text: anyOf(this.#world, texts) });
-    this.#propose(service, CommandKind.setting, body);
+    this.set(service, name, anyOf(this.#world, texts));
   }
 
   #changeQuota(service: MemberService): void {
@@ -99,10 +105,13 @@ export class ConfigClient {
     this.#propose(service, CommandKind.quota, body);
   }
 
-  #propose(service: MemberService, kind: CommandKind, body: Uint8Array): void {
-    const completion = {
-      onOutcome: () => this.#world.sites.count("config.changed"),
-      onRejected: () => {},
+  #propose(service: MemberService, kind: CommandKind, body: Uint8Array, onEnd?: OnEnd): void {
+    const completion: ProposalCompletion = {
+      onOutcome: (outcome) => {
+        this.#world.sites.count("config.changed");
+        onEnd?.(outcome.kind !== "rejected");
+      },
+      onRejected: () => onEnd?.(false),
     };
     service.useFeature(features.settings, {
       onResult: () => service.as(internalCaller).propose(kind, body, completion),

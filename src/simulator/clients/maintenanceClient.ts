@@ -3,6 +3,7 @@
 
 import type { MemberId } from "../../base/brand.ts";
 import {
+  errDefragmentFailed,
   errDefragmentStalled,
   errDownloadInterrupted,
   errStopped,
@@ -12,6 +13,7 @@ import type { MemberService } from "../../member/service.ts";
 import { encodeCompactionRequest } from "../../protocol/proto/encodeRequests.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
 import { CommandKind } from "../../state/apply/command.ts";
+import { EngineFault } from "../../storage/engineFault.ts";
 import type { CheckerSet } from "../checkers/checkerSet.ts";
 import { checkDownload } from "../checkers/downloads.ts";
 import { check } from "../checkers/violation.ts";
@@ -26,6 +28,7 @@ const pollUs = 100_000;
 const readUsMax = 100_000;
 /** With the simulator's tiny steps, more scans of a long history would miss their deadline. */
 const openScansMax = 3;
+const noSpaceText = errDefragmentFailed(new EngineFault({ kind: "noSpace" }).message).message;
 
 type RequestKind = "defragment" | "download" | "compaction" | "usage";
 
@@ -124,7 +127,9 @@ export class MaintenanceClient {
       },
       onRejected: (error) => {
         end();
-        const isExpected = [errDefragmentStalled, errStopped, errTooManyRequests].includes(error);
+        const lacksSpace = config.features.diskKib > 0 && error.message.startsWith(noSpaceText);
+        const isExpected =
+          lacksSpace || [errDefragmentStalled, errStopped, errTooManyRequests].includes(error);
         check(isExpected, name, () => `m${member.id} fails to defragment: ${error.message}`);
       },
     });

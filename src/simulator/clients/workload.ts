@@ -95,7 +95,25 @@ export class Workload {
   ): void {
     const put = (): Action => (isLarge ? this.#actions.largePut() : this.#actions.smallPut());
     const action: Action = isRead ? { kind: "list", serializable: false } : put();
-    this.#issue({ client: prober, action, member, onEnd });
+    this.send(member, action, onEnd);
+  }
+
+  /** Each of these puts rewrites the first key. */
+  largePut(): Action {
+    return this.#actions.largePut(this.keys[0]);
+  }
+
+  send(
+    member: SimMember,
+    action: Action,
+    onEnd: (state: OperationState, error?: EtcdError) => void,
+  ): void {
+    this.#issue({
+      client: prober,
+      action,
+      member,
+      onEnd: (state, _, error) => onEnd(state, error),
+    });
   }
 
   #think(client: Client): void {

@@ -26,6 +26,7 @@ import { SimColdReads } from "./coldReads.ts";
 import type { DurableRecord } from "./durableRecord.ts";
 import { type LogStore, MemoryStore, SegmentStore } from "./logStore.ts";
 import { backendWith } from "./simBackend.ts";
+import { type Volume, VolumeUser } from "./volume.ts";
 
 export interface DiskParts {
   readonly id: MemberId;
@@ -35,6 +36,8 @@ export interface DiskParts {
   readonly config: DiskConfig;
   /** See `Features.coldReadUs`. */
   readonly coldReadUs?: number;
+  /** Without it, the disk has no size. */
+  readonly volume?: Volume | undefined;
   readonly durable: DurableRecord;
   /** Runs later, unless the member crashes first. */
   readonly later: (delayUs: number, run: () => void) => void;
@@ -57,6 +60,8 @@ const delayUsMax = 15_000_000;
 const storePollUs = 100_000;
 
 export class SimDisk {
+  /** The space that the log and the store take, if the disk has a size. */
+  readonly files: VolumeUser | undefined;
   readonly #parts: DiskParts;
   readonly #store: LogStore;
   #config: DiskConfig;
@@ -85,6 +90,9 @@ export class SimDisk {
     this.#store = this.#newStore(membership);
     this.#backend = this.#newBackend();
     parts.durable.reload(this.#store.log);
+
+    const contents = { log: () => this.#store.log, engine: () => this.#backend.engine };
+    this.files = parts.volume && new VolumeUser(parts.volume, { ...parts, ...contents });
   }
 
   /**
@@ -108,15 +116,18 @@ export class SimDisk {
 
   /** Log and store as the next incarnation of the member finds them. */
   open(): { readonly log: RaftLog; readonly backend: StoreBackend } {
+    const { files } = this;
+    const backend = files?.limitBackend(this.#backend) ?? this.#backend;
     this.#isStoreLost = false;
     return {
       log: new InstrumentedLog(this.#store, this.#parts, {
         failOneIn: () => this.#config.fail,
         isFull: () => this.#isFull,
+        files,
       }),
       backend: backendWith(
-        this.#backend,
-        (engine) => this.#instrumentEngine(engine),
+        backend,
+        (engine) => this.#instrumentEngine(files?.limitEngine(engine) ?? engine),
         (site) => this.#parts.sites.pass(this.#parts.id, site),
       ),
     };
@@ -132,6 +143,7 @@ export class SimDisk {
     this.#storeIdleAtUs = 0;
     if (this.#hungSyncs !== undefined) this.#hungSyncs = [];
 
+    this.files?.onCrash();
     const survived = this.#store.crash();
     this.#backend = this.#backend.afterCrash(this.#store.log.base());
     durable.reload(this.#store.log);
@@ -177,8 +189,9 @@ export class SimDisk {
     };
   }
 
-  /** Creating the next log segment fails with ENOSPC. */
+  /** Creating the next log segment fails with ENOSPC. A disk with a size has no free space. */
   fill(): void {
+    if (this.files !== undefined) this.files.volume.isTaken = true;
     this.#store.fill();
   }
 
@@ -259,6 +272,7 @@ export class SimDisk {
     this.#extraSyncUs = 0;
     this.#extraStoreUs = 0;
     this.#isFull = false;
+    this.files?.volume.heal();
 
     const hung = this.#hungSyncs ?? [];
     this.#hungSyncs = undefined;
@@ -364,6 +378,7 @@ export function engineWith(puts: readonly TableRow[]): MemoryEngine {
 interface LogFaults {
   readonly failOneIn: () => number;
   readonly isFull: () => boolean;
+  readonly files: VolumeUser | undefined;
 }
 
 /** Reports saves, records when they are durable, and injects failures. */
@@ -411,11 +426,15 @@ class InstrumentedLog implements RaftLog {
   }
 
   get isOutOfSpace(): boolean {
-    return this.#faults.isFull() || this.#inner.isOutOfSpace;
+    const { isFull, files } = this.#faults;
+    return isFull() || files?.isLogOutOfSpace === true || this.#inner.isOutOfSpace;
   }
 
   hasSpace(bytes: number): boolean {
-    return !this.#faults.isFull() && this.#inner.hasSpace(bytes);
+    const { isFull, files } = this.#faults;
+    return (
+      !isFull() && bytes <= (files?.volume.freeBytes ?? Infinity) && this.#inner.hasSpace(bytes)
+    );
   }
 
   checkSpace(): void {

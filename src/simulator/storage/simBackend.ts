@@ -10,7 +10,10 @@ export function backendWith(
 ): StoreBackend {
   let inner = backend.engine;
   let outer = wrap(inner);
+  const { freeBytes, sync } = backend;
   return {
+    ...(freeBytes && { freeBytes: freeBytes.bind(backend) }),
+    ...(sync && { sync: sync.bind(backend) }),
     get engine() {
       if (backend.engine !== inner) {
         inner = backend.engine;

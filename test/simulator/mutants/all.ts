@@ -14,6 +14,7 @@ import { quotaMutants } from "./quotas.ts";
 import { raftMutants } from "./raft.ts";
 import { recoveryMutants } from "./recovery.ts";
 import { serviceMutants } from "./service.ts";
+import { spaceMutants } from "./space.ts";
 import { storeMutants } from "./store.ts";
 import { timeMutants } from "./times.ts";
 import { watchMutants } from "./watch.ts";
@@ -37,4 +38,5 @@ export const allMutants: readonly Mutant[] = [
   ...agreementMutants,
   ...permissionMutants,
   ...quotaMutants,
+  ...spaceMutants,
 ];
