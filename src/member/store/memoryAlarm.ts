@@ -30,6 +30,7 @@ export interface MemoryAlarmParts {
   readonly state: () => {
     readonly store: Store;
     readonly auth: { readonly bytes: number };
+    readonly revisionTimes: { readonly bytes: number };
     readonly lessor: { readonly count: number; readonly attachedCount: number };
   };
   readonly voters: () => readonly MemberId[];
@@ -63,11 +64,11 @@ export class MemoryAlarm {
     return { name: "index", bytes: this.#parts.bytesMax(), usedBytes: this.chargedBytes };
   }
 
-  /** The memory that is allocated for the index, the leases and the users. */
+  /** The memory that is allocated for the index, the leases, the users and the revisions' times. */
   get usedBytes(): number {
-    const { store, lessor, auth } = this.#parts.state();
+    const { store, lessor, auth, revisionTimes } = this.#parts.state();
     const leasesBytes = leaseBytes * lessor.count + attachmentBytes * lessor.attachedCount;
-    return store.indexMemory.bytes + leasesBytes + auth.bytes;
+    return store.indexMemory.bytes + leasesBytes + auth.bytes + revisionTimes.bytes;
   }
 
   /** What is compared with the limit. It omits what a deletion and a compaction cannot release. */

@@ -71,7 +71,7 @@ export class SparseStore {
     const { time } = this.#scale;
     if (this.#disk.isStoreTight) return time * turnMs * this.#findRank(this.#disk.sharingMembers);
 
-    const cycleMs = Math.min(Math.max(this.#cycleMs, time * cycleMsMin), cycleMsMax);
+    const cycleMs = Math.min(Math.max(this.#cycleMs, time * cycleMsMin), time * cycleMsMax);
     return cycleMs + time * turnMs * this.#findRank(everyMember(this.#context.raft.membership));
   }
 
