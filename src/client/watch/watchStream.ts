@@ -317,8 +317,9 @@ export class WatchStream {
   }
 
   /** Warns if streams keep ending early, as when a proxy ends each at the same long message. */
-  #countAccepted(lastedMs: number, { message }: EtcdError): void {
-    if (lastedMs >= stableStreamMs) {
+  #countAccepted(lastedMs: number, error: EtcdError): void {
+    // A proxy may retire the connections of a busy program several times a second.
+    if (lastedMs >= stableStreamMs || error === errReconnected) {
       this.#onWorking();
       return;
     }
@@ -326,7 +327,7 @@ export class WatchStream {
     this.#emptyStreamCount++;
     if (this.#emptyStreamCount === emptyStreamsMax) {
       warnOnce(
-        `a watch is interrupted repeatedly before its next event (${message})`,
+        `a watch is interrupted repeatedly before its next event (${error.message})`,
         () => "check whether a proxy limits the size of messages",
         "QUORLET_WATCH_INTERRUPTED",
       );
