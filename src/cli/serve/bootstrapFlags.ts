@@ -7,6 +7,7 @@ import { isStaged } from "../../restore/inPlace.ts";
 import { etcdDatabaseIn } from "../../storage/directory/dataDir.ts";
 import { type Discovery, readDiscovery } from "./discovery.ts";
 import { type InitialMember, initialMembers } from "./initialMembers.ts";
+import { checkPeerRules } from "./peerTls.ts";
 import type { SettingSources, Settings } from "./settings.ts";
 import type { ServerUrl } from "./urls.ts";
 
@@ -49,6 +50,10 @@ export function bootstrapFlags(settings: Settings, place: Place): BootstrapFlags
 
   const hasData = isInUse?.(dataDir) || existsSync(etcdDatabaseIn(dataDir)) || isStaged(dataDir);
   const isJoining = !hasData && initialState === "existing";
+  if (!hasData && !isJoining && fromEtcd === undefined && !settings.bool("force-new-cluster")) {
+    checkPeerRules(settings, { createsCluster: true });
+  }
+
   const start = hasData || (isInPlace && !isJoining) ? laterStart : firstStart;
   return {
     ...start(settings, settings.text("name"), advertised),

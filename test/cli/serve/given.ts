@@ -7,14 +7,15 @@ export interface Given {
   readonly args?: readonly string[];
   readonly environment?: Readonly<Record<string, string>>;
   readonly file?: string | Uint8Array;
+  readonly hasData?: boolean;
 }
 
-export function config({ args = [], environment = {}, file }: Given): ServeConfig {
+export function config({ args = [], environment = {}, file, hasData = false }: Given): ServeConfig {
   const readFile = (path: string): Uint8Array => {
     if (file === undefined) throw new Error(`ENOENT: no such file, open '${path}'`);
     return typeof file === "string" ? Buffer.from(file) : file;
   };
-  return serveConfig({ args, environment, readFile });
+  return serveConfig({ args, environment, readFile, isInUse: () => hasData });
 }
 
 export function rejection(given: Given): { readonly message: string; readonly exitCode: number } {

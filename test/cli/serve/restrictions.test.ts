@@ -67,12 +67,28 @@ test("behind a proxy that ends TLS, the rules for peers apply to the member's ow
 test("in the first round of a move to TLS, a member has its files but only http URLs", () => {
   const line = "--peer-cert-file=c --peer-key-file=k --peer-trusted-ca-file=a --peer-crl-file=r";
 
-  const { peerTls, warnings } = config(withLine(line));
+  const { peerTls, warnings } = config({ ...withLine(line), hasData: true });
   assert.deepEqual(peerTls, { certFile: "c", keyFile: "k", trustedCaFile: "a", crlFile: "r" });
   assert.match(warnings.join(), /served without .*--peer-trusted-ca-file, --peer-crl-file/);
 
   const { message } = rejection(withLine(`${line} --peer-client-cert-auth`));
   assert.match(message, /remove the setting until this port has TLS/);
+});
+
+test("only a member that creates a cluster cannot be in a move to TLS", () => {
+  const line = "--peer-cert-file=c --peer-key-file=k --peer-trusted-ca-file=a";
+
+  const { message } = rejection(withLine(line));
+  assert.match(message, /^--peer-trusted-ca-file cannot be enforced without TLS/);
+
+  for (const flag of [
+    "--initial-cluster-state=existing",
+    "--from-etcd=snapshot.db",
+    "--force-new-cluster",
+    "--initial-advertise-peer-urls=https://a:1",
+  ]) {
+    assert.equal(config(withLine(`${line} ${flag}`)).dataDir, "default.etcd");
+  }
 });
 
 test("a variable that restricts access only in other servers stops the start", () => {
