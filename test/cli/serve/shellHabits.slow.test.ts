@@ -6,7 +6,7 @@ import { type TestContext, test } from "node:test";
 import { Child } from "../../../bench/harness/child.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { release } from "../../../src/cli/release.ts";
-import { bitnamiWarnings, checkBitnamiImport } from "../../../src/cli/serve/bitnami.ts";
+import { bitnamiWarnings, checkBitnamiVolume } from "../../../src/cli/serve/bitnami.ts";
 import { devConfig } from "../../../src/cli/serve/dev.ts";
 import { gatherSettings } from "../../../src/cli/serve/settings.ts";
 import { serverEntry } from "../../support/paths.ts";
@@ -134,19 +134,19 @@ test("each difference from Bitnami's image is reported only if it applies", () =
   }
 });
 
-test("a new import beside Bitnami's volume is rejected unless its data would last", () => {
+test("a new member beside Bitnami's volume is rejected unless its data would last", () => {
   const mounts = [
     { path: "/bitnami/etcd", isWritable: true, isAnonymous: false },
     { path: "/named", isWritable: true, isAnonymous: false },
     { path: "/anonymous", isWritable: true, isAnonymous: true },
   ];
   const place = {
-    settings: { isSet: () => true },
+    isNamed: true,
     container: { root: "/", workingDirectory: "/", mounts },
     exists: (path: string) => path === "/bitnami",
   };
   const check = (dataDir: string, config = {}, more = {}): void =>
-    checkBitnamiImport(
+    checkBitnamiVolume(
       { dataDir, fromEtcd: "/bitnami/etcd/data", isInPlace: false, ...config },
       { ...place, ...more },
     );
@@ -160,10 +160,16 @@ test("a new import beside Bitnami's volume is rejected unless its data would las
   check("/anonymous", {}, { exists: () => false });
   check("/unmounted", {}, { container: undefined });
 
-  const withoutFlag = { container: undefined, settings: { isSet: () => false } };
+  const withoutFlag = { container: undefined, isNamed: false };
   assert.throws(() => check("/unmounted", {}, withoutFlag), rejection);
+
+  const empty = { fromEtcd: undefined };
+  assert.throws(() => check("/anonymous", empty, { isNamed: false }), /would start in \/anonymous/);
+  check("/named", empty, { isNamed: false });
+  check("/unmounted", empty, withoutFlag);
 
   const imported = tempDir();
   writeFileSync(join(imported, "quorlet.json"), "{}");
   check(imported);
+  check(imported, empty, { isNamed: false });
 });
