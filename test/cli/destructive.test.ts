@@ -92,6 +92,38 @@ test("del deletes such a range with --range, or under the name etcdctl", async (
   }
 });
 
+test("revert refuses an empty prefix, unless it only previews or undoes one revision", async () => {
+  const { revision } = (await client.put("reverted", "1")).header;
+  await client.put("newer", "1");
+
+  const { code, stderr } = await quorlet(`revert --prefix= --to-revision=${revision}`);
+  assert.equal(code, 128);
+  assert.match(stderr, /pass --all/);
+  assert.equal((await quorlet(`revert --all --prefix=a --to-revision=${revision}`)).code, 128);
+  for (const range of [{ prefix: "" }, { from: "" }]) {
+    await assert.rejects(client.revert(range, { revision }), /pass \{ all: true \}/);
+    assert.equal((await client.revert(range, { revision, dryRun: true })).deleted, 1);
+  }
+
+  for (const flags of [
+    `--prefix= --to-revision=${revision} --dry-run`,
+    `--only-revision=${revision + 1} --dry-run`,
+    `--all --to-revision=${revision}`,
+  ]) {
+    assert.match((await quorlet(`revert ${flags}`)).stdout, /^delete "newer"\n0 put back/);
+  }
+
+  const again = await quorlet(`revert --only-revision=${revision + 1}`);
+  assert.match(again.stderr, /^Nothing was restored: revision \d+ .* is already undone/);
+});
+
+test("make-mirror refuses an empty prefix", async () => {
+  for (const flag of ["--prefix", "--dest-prefix"]) {
+    const { stderr } = await quorlet(`make-mirror ${flag}= ${cluster.endpoints}`);
+    assert.ok(stderr.startsWith(`Error: ${flag} must not be empty`), stderr);
+  }
+});
+
 test("role grant-permission refuses an empty prefix, except under the name etcdctl", async () => {
   const grant = (tool: "quorlet" | "etcdctl", role: string, flag: string) =>
     ownCtl({ tool, args: ["role", "grant-permission", role, "read", "", flag, ...where] });

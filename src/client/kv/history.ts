@@ -1,15 +1,25 @@
 // Reads the retained changes of one key by replaying a watch, which also finds deletions.
 
-import { EtcdError, StatusCode } from "../../base/errors.ts";
-import type { WatchResponse } from "../../protocol/proto/watch.ts";
+import { emptyBytes, toLatin1 } from "../../base/bytes.ts";
+import { contains } from "../../base/collections/intervals.ts";
+import { EtcdError, errPermissionDenied, StatusCode } from "../../base/errors.ts";
+import {
+  EventType,
+  type WatchEventMessage,
+  WatchFilter,
+  type WatchResponse,
+} from "../../protocol/proto/watch.ts";
 import { decodeWatchResponse, encodeWatchRequest } from "../../protocol/proto/watchCodec.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
+import { refused } from "../callError.ts";
 import type { KeyStore } from "../concurrency/keyStore.ts";
 import type { Channel, ClientStream } from "../connection/channel.ts";
-import { errStreamEnded, retryTransient, type WaitOptions } from "../connection/retry.ts";
+import { errStreamEnded, pause, retryTransient, type WaitOptions } from "../connection/retry.ts";
 import { readServerStream } from "../messages.ts";
 import { checkBound } from "../numbers.ts";
 import { timer } from "../platform.ts";
+import { anyOf } from "../signals.ts";
+import { parseKeyInterval } from "../transaction/writeSet.ts";
 import { unaryCall } from "../unaryCall.ts";
 import { CompactedError, toEvent, type WatchEvent } from "../watch/watchEvent.ts";
 import type { KeyScope } from "./keyScope.ts";
@@ -43,8 +53,16 @@ interface Replay extends Pick<WaitOptions, "signal"> {
   readonly endsWithEvent: boolean;
 }
 
+interface BoundedWatch extends Omit<Replay, "range"> {
+  /** The range with the prefix of the namespace. */
+  readonly keys: ReturnType<typeof parseKeyRange>;
+}
+
 /** etcd ignores progress requests while a watch is catching up. */
 const progressIntervalMs = 50;
+/** Most replays have ended after this time, and need no test for a proxy. */
+const probeDelayMs = 500;
+const probeRounds = 20;
 
 export async function readHistory(
   source: HistorySource,
@@ -124,9 +142,90 @@ async function readLast(
 
 /** Passes the events of the revisions `from` to `to` to `onEvent`, in their order. */
 export async function replayEvents(
-  { channel, scope }: HistorySource,
-  { range, filters = [], from, to, endsWithEvent, ...wait }: Replay,
+  source: HistorySource,
+  replay: Replay,
   onEvent: (event: WatchEvent) => void,
+): Promise<void> {
+  const { channel, scope } = source;
+  const keys = scope.keys(parseKeyRange(replay.range));
+  let passed = 0;
+  const pass = (event: WatchEventMessage): void => {
+    passed++;
+    onEvent(toEvent(event, scope));
+  };
+  if (replay.endsWithEvent) return await watchUntil(channel, { ...replay, keys }, pass);
+
+  const settled = new AbortController();
+  const ended = anyOf([replay.signal, settled.signal]);
+  const { signal } = ended;
+  const watched = watchUntil(channel, { ...replay, keys, signal }, pass);
+  try {
+    const isStuck = await Promise.race([watched, ignoresProgress(source, replay.range, signal)]);
+    if (!isStuck) return await watched;
+  } finally {
+    settled.abort();
+    ended.dispose();
+  }
+
+  // A watch of all keys needs no progress response, because it has an event at every revision.
+  await watched.catch(() => {});
+  let repeated = passed;
+  const { filters = [] } = replay;
+  const interval = parseKeyInterval(keys);
+  const whole = { ...replay, keys: parseKeyRange({ all: true }), filters: [], endsWithEvent: true };
+  await watchUntil(channel, whole, (event) => {
+    const filter = event.type === EventType.delete ? WatchFilter.noDelete : WatchFilter.noPut;
+    if (filters.includes(filter) || !contains(interval, toLatin1(event.kv?.key ?? emptyBytes))) {
+      return;
+    }
+    if (repeated > 0) repeated--;
+    else pass(event);
+  }).catch((error: unknown) => {
+    throw explainDenial(error);
+  });
+}
+
+function explainDenial(error: unknown): unknown {
+  if (!(error instanceof EtcdError)) return error;
+  if (!error.message.endsWith(errPermissionDenied.message)) return error;
+  return refused(
+    StatusCode.permissionDenied,
+    "the server does not report the progress of a watch, as with etcd grpc-proxy: connect to a member, or as a user who may read all keys",
+  );
+}
+
+/**
+ * Recognizes etcd's gRPC proxy, by a watch that has nothing to catch up with. Completed reads
+ * measure the wait, so that a slow server gets more time.
+ */
+async function ignoresProgress(
+  { channel, scope, store }: HistorySource,
+  range: KeyRange,
+  signal: AbortSignal,
+): Promise<boolean> {
+  await pause(probeDelayMs, signal);
+  if (signal.aborted) return false;
+
+  const parsedRange = parseKeyRange(range);
+  const filters = [WatchFilter.noPut, WatchFilter.noDelete];
+  const probe = { keys: scope.keys(parsedRange), filters, from: 0, to: 1, endsWithEvent: false };
+  let isSilent = true;
+  const onEnd = (): void => {
+    isSilent = false;
+  };
+  watchUntil(channel, { ...probe, signal }, () => {}).then(onEnd, onEnd);
+
+  for (let round = 0; round < probeRounds && isSilent; round++) {
+    await pause(progressIntervalMs, signal);
+    await store.getAll(parsedRange.key, { countOnly: true, signal }).catch(onEnd);
+  }
+  return isSilent;
+}
+
+async function watchUntil(
+  channel: Channel,
+  { keys, filters = [], from, to, endsWithEvent, signal }: BoundedWatch,
+  onEvent: (event: WatchEventMessage) => void,
 ): Promise<void> {
   /** @returns whether the replay is complete. */
   function receive(response: WatchResponse): boolean {
@@ -134,12 +233,11 @@ export async function replayEvents(
     if (response.canceled) throw new EtcdError(StatusCode.unknown, response.cancelReason);
 
     let reached = response.created || response.events.length > 0 ? 0 : response.header.revision;
-    for (const message of response.events) {
-      const event = toEvent(message, scope);
-      reached = event.pair.modRevision;
+    for (const event of response.events) {
+      reached = event.kv?.modRevision ?? 0;
       if (reached <= to) onEvent(event);
     }
-    return reached >= to;
+    return reached >= to && !response.fragment;
   }
 
   let progressTimer: { stop(): void } | undefined;
@@ -151,18 +249,18 @@ export async function replayEvents(
   }
 
   const create = {
-    ...scope.keys(parseKeyRange(range)),
+    ...keys,
     startRevision: from,
     progressNotify: false,
     filters,
     prevKv: false,
     watchId: 0,
-    fragment: false,
+    fragment: true,
   };
   const messages = readServerStream(channel, {
     path: "/etcdserverpb.Watch/Watch",
     request: encodeWatchRequest(new Writer(), { kind: "create", create }),
-    options: { followsLeader: true, ...wait },
+    options: { followsLeader: true, signal },
     onOpen: endsWithEvent ? () => {} : requestProgressLater,
   });
 

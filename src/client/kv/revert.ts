@@ -1,7 +1,7 @@
 // Puts a range back as it was at an earlier revision, or undoes one revision. Everything is read
 // before the first write, so that a compaction meanwhile cannot stop it halfway.
 import { type LeaseId, noLease } from "../../base/brand.ts";
-import { compareBytes, copyBytes, equalBytes, toLatin1 } from "../../base/bytes.ts";
+import { compareBytes, copyBytes, equalBytes } from "../../base/bytes.ts";
 import { EtcdError, errLeaseNotFound, StatusCode } from "../../base/errors.ts";
 import { WatchFilter } from "../../protocol/proto/watch.ts";
 import { CallError } from "../callError.ts";
@@ -16,6 +16,7 @@ import type { WatchEvent } from "../watch/watchEvent.ts";
 import { type HistorySource, replayEvents } from "./history.ts";
 import type { KeyRange } from "./requests.ts";
 import { KeyValue, type RangeResult, type TxnOpResult, type TxnResult } from "./results.ts";
+import { computeHeldBytesMax, estimateHeldBytes, RevertPlan, type Step } from "./revertPlan.ts";
 import type { ScanOptions } from "./scan.ts";
 import type { PointInTime } from "./times.ts";
 import { compare, op } from "./txn.ts";
@@ -122,40 +123,21 @@ export interface RevertStore extends Pick<KeyStore, "get" | "txn"> {
 
 /** A store begins with revision 1, which has no changes. */
 const firstWrittenRevision = 2;
-/** etcd accepts 128 operations in a transaction by default. */
-const txnOpsMax = 100;
-/** etcd takes requests of 1.5 MiB by default. A larger pair gets a transaction of its own. */
-const txnBytesMax = 1 << 20;
-/** Maximum memory for the changes of one call. */
-const heldBytesMaxDefault = 1 << 30;
-/** The overhead of a change beyond its key and value, both in memory and in a transaction. */
-const changeOverheadBytes = 300;
-
-/** A key that differs from its state at the old revision. */
-interface Step {
-  readonly key: Uint8Array;
-  /** The key-value at the old revision, or undefined if the key did not exist. */
-  readonly old: KeyValue | undefined;
-  /** The old lease if it still exists. */
-  readonly lease: LeaseId;
-  /** The present modRevision; 0 if the key does not exist. */
-  readonly readRevision: number;
-}
 
 /** What a revert has to compare. */
 interface Target {
   /** The revision whose values are restored. */
   readonly revision: number;
   readonly differences: AsyncIterable<Difference>;
-  /** Finds the steps whose keys have changed without a trace in the present state. */
-  readonly findOutdated?: (steps: readonly Step[]) => Promise<ReadonlySet<Step>>;
+  /** Marks the steps whose keys have changed without a trace in the present state. */
+  readonly markOutdated?: (plan: RevertPlan) => Promise<void>;
 }
 
 export async function revertRange(
   store: RevertStore,
   range: KeyRange,
   options: RevertOptions,
-  heldBytesMax = heldBytesMaxDefault,
+  heldBytesMax = computeHeldBytesMax(),
 ): Promise<RevertResult> {
   const revision = checkBound("revision", requiredInteger("revision", options.revision));
   const read = readOptionsOf(options);
@@ -185,9 +167,9 @@ export async function revertOneRevision(
   const target: Target = {
     revision: undone - 1,
     differences: withPresentPairs(changes, store.scan(range, read)),
-    findOutdated: (steps) => findDeletedAgain(source, { range, undone, steps, read }),
+    markOutdated: (plan) => markDeletedAgain(source, { range, undone, plan, read }),
   };
-  return await revert(store, target, options, heldBytesMaxDefault);
+  return await revert(store, target, options, computeHeldBytesMax());
 }
 
 const readOptionsOf = ({ signal }: WaitOptions): WriteContext["read"] =>
@@ -209,48 +191,46 @@ async function revert(
   };
 
   const findLease = createLeaseFinder(store, read);
-  const planned: Step[] = [];
+  const plan = new RevertPlan();
   let heldBytes = 0;
   for await (const { old, present, hasChangedSince } of target.differences) {
-    const leased = includeLeased || hasChangedSince ? undefined : [present, old].find(hasLease);
-    if (leased !== undefined) {
-      if (!isDone({ old, lease: old?.lease ?? noLease }, present)) {
-        report({
-          kind: "skipped",
-          key: copyBytes(leased.key),
-          pair: present && copyKeyValue(present),
-        });
-      }
-      continue;
-    }
+    const key = old?.key ?? present?.key;
+    if (key === undefined) continue;
 
-    const step = await planStep(old, present, findLease);
-    if (step === undefined) continue;
-    if (hasChangedSince) {
-      report({ kind: "kept", key: step.key, pair: present && copyKeyValue(present) });
-      continue;
-    }
+    const isSkipped = !includeLeased && !hasChangedSince && (hasLease(present) || hasLease(old));
+    const oldLease = old?.lease ?? noLease;
+    const lease = isSkipped || oldLease === noLease ? oldLease : await findLease(old);
+    const step = { key, old, lease, readRevision: present?.modRevision ?? 0 };
+    if (isDone(step, present)) continue;
 
-    heldBytes += estimateBytes(step);
+    // A key that stays as it is counts too, because the caller may keep a list.
+    const isLeft = isSkipped || hasChangedSince;
+    heldBytes += estimateHeldBytes(key, isLeft ? undefined : old?.value);
     if (heldBytes > heldBytesMax) {
       throw new CallError(
         StatusCode.resourceExhausted,
-        `more than ${heldBytesMax} bytes have changed since revision ${target.revision}: revert smaller ranges`,
+        `more than ${heldBytesMax} bytes have changed since revision ${target.revision}, which is too much to hold in memory: revert smaller ranges`,
         { reason: "refused", operation: "revert" },
       );
     }
-    planned.push(step);
+
+    if (isLeft) {
+      // The pairs of one response share memory. Without a copy, a change would keep all of it.
+      const pair = present && copyKeyValue(present);
+      report({ kind: isSkipped ? "skipped" : "kept", key: copyBytes(key), pair });
+    } else {
+      plan.add(step);
+    }
   }
 
-  const outdated = await target.findOutdated?.(planned);
-  for (const { key } of outdated ?? []) report({ kind: "kept", key, pair: undefined });
-  const steps = planned.filter((step) => !outdated?.has(step));
+  await target.markOutdated?.(plan);
+  for (const key of plan.outdatedKeys()) report({ kind: "kept", key, pair: undefined });
 
-  if (dryRun) {
-    for (const step of steps) report(toChange(step));
-  } else {
-    for (const part of splitIntoTransactions(steps)) {
-      await write(part, { store, read, report });
+  for (const steps of plan.takeTransactions()) {
+    if (dryRun) {
+      for (const step of steps) report(toChange(step));
+    } else {
+      await write(steps, { store, read, report });
     }
   }
   return { put: counts.put, deleted: counts.delete, kept: counts.kept, skipped: counts.skipped };
@@ -316,61 +296,34 @@ async function* withPresentPairs(
 interface Undo extends Pick<WriteContext, "read"> {
   readonly range: KeyRange;
   readonly undone: number;
-  readonly steps: readonly Step[];
+  readonly plan: RevertPlan;
 }
 
 /** Only the history shows that a missing key was created and deleted again after the revision. */
-async function findDeletedAgain(
+async function markDeletedAgain(
   source: HistorySource,
-  { range, undone, steps, read }: Undo,
-): Promise<ReadonlySet<Step>> {
-  const missing = new Map<string, Step>();
-  for (const step of steps) {
-    if (step.readRevision === 0) missing.set(toLatin1(step.key), step);
-  }
-
-  const found = new Set<Step>();
-  const [first] = missing.values();
-  if (first === undefined) return found;
+  { range, undone, plan, read }: Undo,
+): Promise<void> {
+  const key = plan.firstMissingKey;
+  if (key === undefined) return;
 
   const readHead = (): Promise<RangeResult> =>
-    source.store.getAll(first.key, { ...read, countOnly: true });
+    source.store.getAll(key, { ...read, countOnly: true });
   const { revision: to } = (await retryTransient(readHead, read.signal)).header;
-  if (to === undone) return found;
+  if (to === undone) return;
 
   const replay = { range, filters: [WatchFilter.noPut], from: undone + 1, to, ...read };
-  const onDeleted = ({ pair }: WatchEvent): void => {
-    const step = missing.get(toLatin1(pair.key));
-    if (step !== undefined) found.add(step);
-  };
+  const onDeleted = ({ pair }: WatchEvent): void => plan.outdateIfMissing(pair.key);
   await retryTransient(
     () => replayEvents(source, { ...replay, endsWithEvent: false }, onDeleted),
     read.signal,
   );
-  return found;
 }
 
 /** A missing pair comes last. */
 function compareKeys(a: KeyValue | undefined, b: KeyValue | undefined): number {
   if (a === undefined) return 1;
   return b === undefined ? -1 : compareBytes(a.key, b.key);
-}
-
-/** @returns undefined if the key has its old value and lease again. */
-async function planStep(
-  old: KeyValue | undefined,
-  present: KeyValue | undefined,
-  findLease: FindLease,
-): Promise<Step | undefined> {
-  const key = old?.key ?? present?.key;
-  if (key === undefined) return undefined;
-
-  const lease = await findLease(old);
-  const step = { key, old, lease, readRevision: present?.modRevision ?? 0 };
-  if (isDone(step, present)) return undefined;
-
-  // The pairs of one response share memory. Without a copy, a change would keep all of it.
-  return { ...step, key: copyBytes(key), old: old && copyKeyValue(old) };
 }
 
 const copyKeyValue = (pair: KeyValue): KeyValue =>
@@ -382,27 +335,6 @@ function isDone(
 ): boolean {
   if (old === undefined || present === undefined) return old === present;
   return present.lease === lease && equalBytes(old.value, present.value);
-}
-
-const estimateBytes = ({ key, old }: Step): number =>
-  changeOverheadBytes + 2 * key.length + (old?.value.length ?? 0);
-
-/** Divides the steps into transactions. */
-function* splitIntoTransactions(steps: readonly Step[]): Generator<readonly Step[], void> {
-  let part: Step[] = [];
-  let bytes = 0;
-  for (const step of steps) {
-    const size = estimateBytes(step);
-    if (part.length === txnOpsMax || (part.length > 0 && bytes + size > txnBytesMax)) {
-      yield part;
-      part = [];
-      bytes = 0;
-    }
-
-    part.push(step);
-    bytes += size;
-  }
-  if (part.length > 0) yield part;
 }
 
 function toChange({ key, old, lease }: Step): RevertChange {

@@ -1,8 +1,10 @@
 // A range goes back to an earlier revision, on Quorlet and on a real etcd, with writers beside it.
 import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import { test } from "node:test";
+import { promisify } from "node:util";
 import { EtcdError, StatusCode } from "../../../src/base/errors.ts";
 import type { CallError } from "../../../src/client/callError.ts";
 import type { Client } from "../../../src/client/client.ts";
@@ -13,6 +15,7 @@ import { type RevertChange, type RevertStore, revertRange } from "../../../src/c
 import { op, Txn } from "../../../src/client/kv/txn.ts";
 import { Cluster } from "../../../src/cluster/cluster.ts";
 import { ownCtl } from "../../cli/testEnvironment.ts";
+import { serverEntry } from "../../support/paths.ts";
 import { Etcd, findEtcd, noEtcdReason } from "../../support/servers/etcd.ts";
 
 interface Server extends AsyncDisposable {
@@ -422,9 +425,9 @@ for (const { name, skip, start } of servers) {
       (error: CallError) => error.reason === "aborted",
     );
 
-    await assert.rejects(revertRange(client, range, { revision: revision - 1 }, 100), {
+    await assert.rejects(revertRange(client, range, { revision: revision - 1 }, 10), {
       code: StatusCode.resourceExhausted,
-      message: `more than 100 bytes have changed since revision ${revision - 1}: revert smaller ranges`,
+      message: `more than 10 bytes have changed since revision ${revision - 1}, which is too much to hold in memory: revert smaller ranges`,
     });
 
     assert.equal((await client.get("app/a"))?.modRevision, revision);
@@ -559,6 +562,33 @@ test("quorlet revert completes when its output is closed, and stops when interru
   await assert.rejects(ownCtl({ tool: "quorlet", args, onWrite }), /the reader has gone/);
   assert.equal((await client.getAll(range)).count, 0);
   client.close();
+});
+
+test("quorlet revert keeps its changes outside the heap", async () => {
+  await using server = await Cluster.start({ members: 1 });
+  using client = connect(server.endpoints);
+  const count = 100_000;
+  for (let first = 0; first < count; first += 100) {
+    const puts = Array.from({ length: 100 }, (_, i) => op.put(`app/${first + i}`, "v".repeat(100)));
+    await client
+      .txn()
+      .then(...puts)
+      .commit();
+  }
+  const { revision } = (await client.delete(range)).header;
+  for (const key of ["app/0", "app/54321", "app/99999", "app/absent"]) {
+    await client.put(key, "again");
+    await client.delete(key);
+  }
+
+  const flags = [`--endpoints=${server.endpoints}`, `--only-revision=${revision}`, "--dry-run"];
+  const args = ["--max-old-space-size=48", serverEntry, "revert", "--command-timeout=1m", ...flags];
+  const { stdout } = await promisify(execFile)(process.execPath, args, { maxBuffer: 1 << 26 });
+
+  const lines = stdout.trimEnd().split("\n");
+  assert.equal(lines.length, count + 1);
+  assert.match(lines[1] ?? "", /^keep "app\/54321" deleted/);
+  assert.match(lines[count] ?? "", /^99997 put back, 0 deleted, 3 kept/);
 });
 
 test("quorlet revert reports a skipped key in its exit code", async (t) => {

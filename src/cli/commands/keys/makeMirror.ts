@@ -48,6 +48,12 @@ export const makeMirror = command(mirrorFlags, async ({ flags, words, io, ...cal
     );
   }
 
+  // An unset variable in a script must not make the mirror replace other keys.
+  const empty = ["prefix", "dest-prefix"].find((name) => call.line.given.get(name) === "");
+  if (empty !== undefined && call.tool === "quorlet") {
+    throw badArguments(`--${empty} must not be empty; for its default, leave the flag out`);
+  }
+
   const destination = await call.client({
     ...call.globals(),
     endpoints: [endpoint],
