@@ -105,6 +105,8 @@ export type CommandTable<Row = ClientRow> = Readonly<Record<string, Row>>;
 /** A command without the types of its flags. */
 export interface Command {
   readonly flags: FlagTable;
+  /** Ends the output after any failure, for readers that do not see the exit code. */
+  readonly failureLine?: string;
   run(call: Omit<Call, "flags">): Promise<void>;
 }
 

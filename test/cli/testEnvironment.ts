@@ -61,8 +61,8 @@ export async function ownCtl({
         return (await lines.next())?.replace(/\n$/, "");
       },
       onKey: () => () => {},
-      execute: (command, variables, stop) =>
-        onExecute?.(command, variables, stop) ??
+      execute: (command, variables, stop, isSupervised) =>
+        onExecute?.(command, variables, stop, isSupervised) ??
         execute(command, {
           environment: { ...process.env, ...variables },
           stop,

@@ -1,9 +1,12 @@
 // Large, incomplete and invalid import files, and keys with a lease.
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
-import { writeFileSync } from "node:fs";
+import { execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync, writeFileSync } from "node:fs";
+import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
 import { Readable } from "node:stream";
+import { text as streamText } from "node:stream/consumers";
 import { after, test } from "node:test";
 import { stringify } from "yaml";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
@@ -89,7 +92,61 @@ test("records with other fields are rejected, because their text may be base64",
     '{"key":"a","value":"1","comment":"x"}',
   ]) {
     await assert.rejects(read(`${record}\r\n${record}\r\n`), /keep only key and value/, record);
+    await assert.rejects(read(`${record}\r\n`), /keep only key and value/, record);
   }
+});
+
+test("a map on one line may have the keys key and value", async () => {
+  const words = "add back cancel close copy help key name value".split(" ");
+  const texts = words.map((word) => [word, word.toUpperCase()]);
+  assert.deepEqual(await read(JSON.stringify(Object.fromEntries(texts))), texts);
+
+  const record = '{"key":"a","value":"1","owner":"b"}';
+  const { stdout } = await quorlet("import - --format=json --prefix=fields/", record);
+  assert.equal(stdout, "3 written, 0 skipped\n");
+});
+
+test("the output of a failed export is refused before any key is written", async () => {
+  const earlier = '{"key":"partial","value":"1"}\n';
+  for (const line of ["export --rev=1000000", "export --misspelt"]) {
+    const { code, stdout } = await quorlet(line);
+    assert.notEqual(code, 0);
+
+    for (const input of [stdout, `${earlier}${stdout}`]) {
+      for (const flag of ["--overwrite", "--force", "--force --format=properties"]) {
+        const { stderr } = await quorlet(`import - ${flag}`, input);
+        assert.match(stderr, /^Error: .*the export has failed/);
+      }
+    }
+  }
+  assert.equal(await client.get("partial"), undefined);
+});
+
+test("a failed export leaves an empty file empty", () => {
+  const path = join(tempDir(), "keys.jsonl");
+  const args = [process.execPath, serverEntry, "export", "--rev=-1"];
+  assert.throws(() =>
+    execFileSync("sh", ["-c", '"$@" > "$0"', path, ...args], { stdio: "ignore" }),
+  );
+  assert.equal(readFileSync(path, "utf8"), "");
+});
+
+test("an export that a signal ends is refused", async () => {
+  // The export waits for this server, which never responds.
+  await using server = createServer().listen(0, "127.0.0.1");
+  await once(server, "listening");
+  const { port } = server.address() as AddressInfo;
+  const flags = [`--endpoints=127.0.0.1:${port}`, "--command-timeout=60s"];
+  const child = spawn(process.execPath, [serverEntry, "export", ...flags]);
+  const output = streamText(child.stdout);
+
+  const [socket] = await once(server, "connection");
+  child.kill("SIGTERM");
+  const [, signal] = await once(child, "exit");
+  socket.destroy();
+
+  assert.equal(signal, "SIGTERM");
+  await assert.rejects(read(await output), /the export has failed/);
 });
 
 test("an error in a later batch is reported with its line", async () => {

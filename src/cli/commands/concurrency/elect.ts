@@ -2,6 +2,7 @@
 
 import { badArguments, Failure } from "../../../admin/failure.ts";
 import { stringToBytes } from "../../../admin/text/byteStrings.ts";
+import { queuePrefix } from "../../../base/queueKeys.ts";
 import { errStreamEnded, retryTransient } from "../../../client/connection/retry.ts";
 import { parsed } from "../../../client/kv/results.ts";
 import { readServerStream } from "../../../client/messages.ts";
@@ -18,6 +19,7 @@ const electFlags = {
 
 /** Seconds until another candidate can lead if this command crashes. */
 const ttlSec = 60;
+const slash = "/".charCodeAt(0);
 
 export const elect = command(electFlags, async ({ flags, words, io, ...call }) => {
   const [name, proposal] = words;
@@ -49,10 +51,14 @@ export const elect = command(electFlags, async ({ flags, words, io, ...call }) =
 });
 
 /** Prints each value of each leader once, even if the connection moves to another member. */
-async function observe(name: string, call: Pick<Call, "cluster" | "globals" | "print" | "io">) {
+async function observe(
+  name: string,
+  call: Pick<Call, "cluster" | "globals" | "print" | "io" | "tool">,
+) {
   const channel = await (await call.cluster()).connect();
   const signal = call.io.interrupted();
-  let printedRevision = 0;
+  let printed = { createRevision: 0, modRevision: 0 };
+  const prefixLength = queuePrefix(stringToBytes(name)).length;
   const path = "/v3electionpb.Election/Observe";
   const request = encode("v3electionpb.LeaderRequest", { name: stringToBytes(name) });
 
@@ -61,10 +67,17 @@ async function observe(name: string, call: Pick<Call, "cluster" | "globals" | "p
     for await (const bytes of readServerStream(channel, { path, request, options })) {
       // The leader's key-value has the same field number as the key-values of a range.
       const response = parsed(decodeRangeResponse(bytes));
-      const revision = response.kvs[0]?.modRevision ?? 0;
-      if (revision <= printedRevision) continue;
+      const [leader] = response.kvs;
+      if (leader === undefined) continue;
+      // As in etcd, the service reports any key with the prefix, also that of a nested election.
+      if (call.tool === "quorlet" && leader.key.includes(slash, prefixLength)) continue;
 
-      printedRevision = revision;
+      // A successor was created later, but its value can be older than the last one printed.
+      const order =
+        leader.createRevision - printed.createRevision || leader.modRevision - printed.modRevision;
+      if (order <= 0) continue;
+
+      printed = leader;
       await call.print({
         ...rangeReport(response, call.globals()),
         encoded: { type: "etcdserverpb.RangeResponse", bytes },
