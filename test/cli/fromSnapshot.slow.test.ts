@@ -1,10 +1,12 @@
 // export --from-snapshot and dev --seed with snapshots of Quorlet and etcd.
+
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { tempDir } from "../../bench/harness/tempDir.ts";
+import { failedExportLine } from "../../src/admin/import/formatNames.ts";
 import { startDevCluster } from "../../src/cli/serve/devCluster.ts";
 import { type Client, Cluster, connect } from "../../src/quorlet.ts";
 import { Etcd, findEtcd, noEtcdReason } from "../support/servers/etcd.ts";
@@ -75,7 +77,7 @@ test("a damaged, truncated, missing or foreign file exports nothing", async () =
   const file = join(folder, "bad.db");
   const check = async (path: string, message: RegExp): Promise<void> => {
     const { code, stdout, stderr } = await quorlet("export", `--from-snapshot=${path}`);
-    assert.deepEqual({ code, stdout }, { code: 3, stdout: "" });
+    assert.deepEqual({ code, stdout }, { code: 3, stdout: `${failedExportLine}\n` });
     assert.match(stderr, message);
   };
 

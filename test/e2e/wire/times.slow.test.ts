@@ -1,7 +1,9 @@
 // Reads and reverts at a time, through the typed client and the command line.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { failedExportLine } from "../../../src/admin/import/formatNames.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { connect } from "../../../src/client/connect.ts";
 import { Cluster } from "../../../src/cluster/cluster.ts";
@@ -105,7 +107,7 @@ test("keys are read and reverted at a time", async (t) => {
     ] as const) {
       const { code, stdout, stderr } = await quorlet(line);
       assert.notEqual(code, 0, line);
-      assert.equal(stdout, "", line);
+      assert.equal(stdout, line.startsWith("export") ? `${failedExportLine}\n` : "", line);
       assert.match(stderr, reason);
     }
   });
