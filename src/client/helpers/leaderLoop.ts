@@ -1,11 +1,10 @@
 // Campaigns in an election again and again, and runs a function while this process leads.
-import { copyBytes } from "../../base/bytes.ts";
 import type { Compare } from "../../protocol/proto/kv.ts";
 import { isClosed } from "../callError.ts";
 import type { Lease } from "../concurrency/lease.ts";
 import { ttlDefault } from "../concurrency/lock.ts";
 import type { CallOptions } from "../connection/channel.ts";
-import { type Bytes, toBytes } from "../kv/requests.ts";
+import { type Bytes, toOwnBytes } from "../kv/requests.ts";
 import { op } from "../kv/txn.ts";
 import { roundUpTtl } from "../numbers.ts";
 import { anyOf, onAbort } from "../signals.ts";
@@ -74,7 +73,7 @@ export class LeaderLoop implements AsyncDisposable {
     rejectUnknownOptions("election.lead", options, leadOptions);
     requireFunction("run", parts.run);
 
-    this.#parts = { ...parts, value: copyBytes(toBytes(parts.value, "value")) };
+    this.#parts = { ...parts, value: toOwnBytes(parts.value, "value") };
     this.#ttl = roundUpTtl(options.ttl ?? ttlDefault);
     this.#task = new BackgroundTask(
       {

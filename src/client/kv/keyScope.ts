@@ -37,8 +37,9 @@ export class KeyScope {
     return equalBytes(this.#prefix, other.key(emptyBytes));
   }
 
+  /** Copies the prefix, which may be a part of a larger buffer. */
   within(prefix: Uint8Array): KeyScope {
-    return new KeyScope(this.key(prefix));
+    return new KeyScope(joinBytes([this.#prefix, prefix]));
   }
 
   key(key: Uint8Array): Uint8Array {
