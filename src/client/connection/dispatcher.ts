@@ -184,6 +184,13 @@ export class Dispatcher {
     });
   }
 
+  /** The IDs of all open calls, streams and probes. */
+  *listIds(): Generator<number, void> {
+    for (const { id } of this.#waiting.calls()) yield id;
+    for (const { id } of this.order.held.calls()) yield id;
+    for (const connection of this.pool.connections.values()) yield* connection.listIds();
+  }
+
   noConnection(): EtcdError {
     return this.#options.connectionFailureReason?.() ?? errNoLeader;
   }

@@ -63,6 +63,10 @@ export class Probes {
     return this.#output.closingPaths()?.has(path) === true;
   }
 
+  listIds(): Iterable<number> {
+    return this.#pending.keys();
+  }
+
   /** @throws {EtcdError} */
   request(request: ProbeRequest): Promise<Uint8Array> {
     if (this.#isClosed) return Promise.reject(errClosed);

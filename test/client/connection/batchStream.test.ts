@@ -205,3 +205,24 @@ test("client and server limit the stream count, and credit never exceeds the mem
   await accepted(member);
   assert.equal(end(), undefined);
 });
+
+test("the IDs of an open stream and a pending call are not reused after 2^32 calls", async (t) => {
+  const { client, members } = world(t, [
+    (call, message) => {
+      if (text(message) !== "slow") call.respond(message);
+    },
+  ]);
+  const member = members[0] as FakeMember;
+  const { received } = openStream(client);
+  const slow = client.unary(put, bytes("slow"));
+
+  for (const lastId of [2 ** 31 - 3, 2 ** 32 - 3, 2 ** 32 - 3]) {
+    client.skipIdsUpTo(lastId);
+    for (let i = 0; i < 8; i++) assert.equal(text(await client.unary(put, bytes(`${i}`))), `${i}`);
+  }
+
+  member.open[0]?.respond(bytes("late"));
+  member.streams[0]?.call.write(bytes("event"));
+  assert.equal(text(await slow), "late");
+  await turnsUntil(() => received.includes("event"), "the stream delivers");
+});

@@ -22,7 +22,7 @@ interface Attempt {
 }
 
 /** No stream has this ID, so the client ignores its messages. */
-const unusedId = 2 ** 32 - 1;
+const unusedId = 2 ** 30;
 /** Shorter messages take no time on a link. */
 const countedBytesMin = 1_000;
 const batchWriter = new BatchWriter();

@@ -301,6 +301,8 @@ export class MemberSide implements Receiver {
   }
 
   onCall({ id, requiresLeader }: CallHead, path: string, message: Uint8Array): void {
+    if (this.#closeIfInUse(id)) return;
+
     const { member } = this;
     const { store } = member.cluster;
     const needsLeader = requiresLeader || this.#headers.get("hasleader") === "true";
@@ -314,6 +316,13 @@ export class MemberSide implements Receiver {
     else if (needsLeader && member.leader === 0n) this.#fail(id, errNoLeader);
     else if (store && isStoreCall(path)) this.#callStore(id, store, path, message);
     else this.#serve(id, path, message);
+  }
+
+  /** A request with the ID of an open stream violates the protocol. */
+  #closeIfInUse(id: number): boolean {
+    const isInUse = this.#streams.has(id);
+    if (isInUse) this.reset();
+    return isInUse;
   }
 
   /** HAProxy first resets the stream. */
@@ -345,6 +354,8 @@ export class MemberSide implements Receiver {
   }
 
   onOpen({ id, flags }: OpenHead, path: string): void {
+    if (this.#closeIfInUse(id)) return;
+
     const requiresLeader = (flags & StreamFlag.requiresLeader) !== 0;
     const { condition, leader, cluster } = this.member;
     const asksForIds = path === watchPath && !requiresLeader;
