@@ -80,7 +80,7 @@ test("--production configures a new cluster, and an existing one after a warning
   const line = `autojoin --hosts 127.0.0.1{} --advertise 127.0.0.10 --size 1 --production --client-port ${clientPort} --peer-port ${peerPort} --coordination-port ${ownPort} --shared-dir ${tempDir()}`;
 
   const created = host.quorlet(line.split(" "));
-  await prints(created, /Set retention-min/);
+  await prints(created, /Set retention to/);
   assert.match(created.output, /Enabled authentication/);
 
   await succeeds(host.quorlet(["auth", "disable"]));
