@@ -3,6 +3,7 @@
 import type { MemberId } from "../base/brand.ts";
 import type { MemoryBudget } from "../base/memory/memoryBudget.ts";
 import type { MemoryLimits } from "../base/memory/memoryLimits.ts";
+import type { Retention } from "../protocol/config/values.ts";
 import type { ServingHistory } from "../protocol/historyConflict.ts";
 import type { QuotaStatus } from "../protocol/proto/configCodec.ts";
 import type { RecoveryMethod } from "../state/apply/originRecords/historyId.ts";
@@ -53,8 +54,12 @@ export interface MemberNumbers {
   readonly quota: SpaceLimit;
   /** The finite limits, beginning with the one that will be reached first. */
   readonly spaceForecasts: readonly SpaceForecast[];
-  /** Whether this member's own disk has reached its reserve. */
-  readonly isAtDiskReserve: boolean;
+  /** Whether free pages in the store would not return the reserve of the disk. */
+  readonly isDiskReserveTaken: boolean;
+  readonly expectsEarlyCompaction: boolean;
+  /** The time since the last compaction, or since this member started. */
+  readonly uncompactedSec: number;
+  readonly retentionMin: Retention | undefined;
   /** The retention that is in force. */
   readonly autoCompaction: AutoCompaction | undefined;
   readonly prefixQuotas: () => readonly QuotaStatus[];
@@ -124,7 +129,10 @@ export function collectMemberNumbers(components: Components, status: MemberStatu
     nowMs: ports.clock.nowMs(),
     quota: maintenance.quota.limit,
     spaceForecasts: maintenance.space.forecasts,
-    isAtDiskReserve: maintenance.disk.isReached,
+    isDiskReserveTaken: maintenance.space.isDiskReserveTaken,
+    expectsEarlyCompaction: maintenance.space.expectsEarlyCompaction,
+    uncompactedSec: maintenance.space.uncompactedSec,
+    retentionMin: applier.config.values.retentionMin,
     autoCompaction: components.effective.autoCompaction,
     prefixQuotas: () => applier.config.quotas(),
     leaseFlood: () => maintenance.capacity.leaseFlood(),

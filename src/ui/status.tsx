@@ -6,6 +6,7 @@ import { explainWriteObstacles } from "./drawing/quorum.ts";
 import { findSceneLeader, leaderTermOf } from "./drawing/story.ts";
 import { Problem } from "./kit/parts.tsx";
 import type { Session } from "./live/session.ts";
+import { describeDiskShortage } from "./usage/diskShortage.ts";
 import { NoSpaceAdvice, NoSpaceAlarm } from "./usage/noSpace.tsx";
 
 function describeMissingLeader(members: readonly SceneMember[]): string {
@@ -25,6 +26,7 @@ function listProblems(session: Session): readonly string[] {
     conflict && `${conflict} ${conflictRemedy}.`,
     differences && `${differences} See ${runbookText}.`,
     scene ? explainWriteObstacles(scene).join(" ") : "",
+    describeDiskShortage(scene?.members ?? []),
     alarms && `The cluster has raised an alarm: ${alarms}`,
   ];
   return texts.filter((text) => text !== "");
@@ -53,6 +55,9 @@ export function Banners({ session }: { readonly session: Session }) {
   const address = session.reopenAt.value;
   const runningAt = session.runningAt.value;
   const members = session.history.scenes.value.at(-1)?.members ?? [];
+  const isDiskShort = members.some(
+    ({ health, storage }) => health === "up" && storage?.isDiskShort,
+  );
   const isUnreachable = members.length > 0 && members.every(({ health }) => health !== "up");
 
   return (
@@ -62,7 +67,7 @@ export function Banners({ session }: { readonly session: Session }) {
         <Problem key={i} text={text} />
       ))}
       {isFull && <NoSpaceAlarm session={session} />}
-      {isFull && <NoSpaceAdvice session={session} />}
+      {(isFull || isDiskShort) && <NoSpaceAdvice session={session} />}
       {runningAt && !address && (
         <p class="note">
           The member that served this page does not respond, so a reload would fail.{" "}

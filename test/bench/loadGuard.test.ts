@@ -32,8 +32,12 @@ test("the headroom ends a tenth below the size at which a server acts", () => {
 
   const disk = `${quorlet}quorlet_disk_available_bytes{directory="store"}`;
   const large = `${disk} ${diskReserveBytes + 2e9}`;
-  assert.deepEqual(headroom(large), { capacity: 405e6 });
-  assert.deepEqual(headroom(large, { mayCompact: true }), { capacity: 675e6 });
+  const withMinimum = `${large}\nquorlet_retention_min_info{value="1h"} 1`;
+  const shared = `${large}\nquorlet_space_limit_bytes{limit="disk"} 1e9`;
+  assert.deepEqual(headroom(large), { capacity: 675e6 });
+  assert.deepEqual(headroom(withMinimum), { capacity: 405e6 });
+  assert.deepEqual(headroom(withMinimum, { mayCompact: true }), { capacity: 675e6 });
+  assert.deepEqual(headroom(shared), { capacity: 337.5e6 });
   assert.ok((headroom(`${disk} 0`).capacity ?? 1) < 1);
 
   const inMemory = 'quorlet_in_memory_info 1\nquorlet_memory_limit_bytes{share="index"} 1000';

@@ -85,6 +85,8 @@ function withEveryEvent(numbers: MemberNumbers, peer: MemberId): MemberNumbers {
     operations: [{ kind: "snapshot_send", peer, startMs: nowMs - 60_000, done: 1, total: 2 }],
     acceptingPeers: new Map([[peer, true]]),
     recoveryMethod: "restore",
+    retentionMin: { mode: "revision", revisions: 1 },
+    spaceForecasts: [{ name: "quota", bytes: 1, usedBytes: 0, secondsLeft: 1 }],
     leaseFlood: () => ({ client: "local", count: 1 }),
     prefixQuotas: () => [
       {

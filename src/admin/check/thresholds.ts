@@ -10,6 +10,7 @@ import {
 import type { Message } from "../../protocol/proto/message.ts";
 import { keyText } from "../../server/api/observers/accessFields.ts";
 import { labelValue, type MetricValues } from "../metrics/metricValues.ts";
+import { hasRetentionMin } from "../metrics/retentionMin.ts";
 import type { LimitName } from "./allowance.ts";
 
 export interface LoadScope {
@@ -73,8 +74,10 @@ export function computeHeadroom(reading: Reading, { prefix, mayCompact }: LoadSc
   const diskBytes = metrics.get('quorlet_disk_available_bytes{directory="store"}');
   if (diskBytes !== undefined) {
     const spaceBytes = fileBytes + diskBytes;
-    const capacity = Math.max(1, spaceBytes - computeReserveBytes(spaceBytes));
-    const diskShare = mayCompact ? shortShare : compactionShares.disk;
+    // Members that share a disk keep a larger reserve, which only they know.
+    const reported = metrics.get('quorlet_space_limit_bytes{limit="disk"}') ?? Infinity;
+    const capacity = Math.max(1, Math.min(reported, spaceBytes - computeReserveBytes(spaceBytes)));
+    const diskShare = hasRetentionMin(metrics) && !mayCompact ? compactionShares.disk : shortShare;
     headroom.set("capacity", headroomBelow(diskShare * capacity, usedBytes) / copiesOnDisk);
   } else if (metrics.has("quorlet_in_memory_info")) {
     headroom.set("capacity", headroomBelow(shortShare * indexBytesMax, usedBytes));

@@ -1,6 +1,6 @@
 // Derives a cluster's problems from the state of its members.
 
-import { reasonIndexFull } from "../../base/errors.ts";
+import { reasonAtDiskReserve, reasonDiskShort, reasonIndexFull } from "../../base/errors.ts";
 import { parseRepairedPart } from "../../protocol/repairText.ts";
 import { nearlyFullShare, type SpaceAdvice } from "../../protocol/usage/advice.ts";
 import type { CommandText } from "../text/commandText.ts";
@@ -10,6 +10,7 @@ import { waitProblem } from "./clientWait.ts";
 import { copyProblems, type Problem, settingProblems } from "./comparison.ts";
 import { connectionRemedy } from "./connectionRemedy.ts";
 import { diskProblems } from "./disks.ts";
+import { historyProblems } from "./history.ts";
 import type { MemberState, Members, Status } from "./memberState.ts";
 import { leaseProblems, memoryProblems } from "./memory.ts";
 import {
@@ -21,6 +22,7 @@ import {
 } from "./observations.ts";
 import { assessTolerance, quorumProblems, type Tolerance } from "./quorum.ts";
 import { type ClusterKind, describeAddition, describeReplacement, see } from "./runbooks.ts";
+import { SpaceRemedies } from "./spaceRemedies.ts";
 import { tunnelProblems } from "./tunnels.ts";
 
 const syncMsMax = 100;
@@ -54,21 +56,14 @@ export function diagnose(
   const voters = members.filter(({ isLearner }) => !isLearner);
   const tolerance = assessTolerance(members);
 
-  // One compaction applies to all members, and repeating it fails, so it is suggested only once.
-  let isSuggested = false;
-  const freeSpace = (status: Status): string => {
-    if (isSuggested) return `Free space as described above. ${see("freeSpace")}`;
-    isSuggested = true;
-    return freeSpaceRemedy(status, commandText, space);
-  };
+  const remedies = new SpaceRemedies(members, commandText, space);
 
   // A member with another history is skipped: remedies for its symptoms would not help, or would
   // lose its data.
   const agreeing = members.filter((member) => !hasOtherHistory(member, members));
   const hasQuorum = tolerance.hasQuorum === "yes";
   const problems = agreeing.flatMap((member) => [
-    ...memberProblems(member, agreeing, { commandText, freeSpace, hasQuorum, kind }),
-    ...diskProblems(member),
+    ...memberProblems(member, agreeing, { commandText, remedies, hasQuorum, kind }),
     ...tunnelProblems(member),
     ...replicationProblems(member, members),
     ...linkProblems(member, agreeing),
@@ -79,6 +74,7 @@ export function diagnose(
     ...copyProblems(members),
     ...quorumProblems(members, tolerance),
   );
+  problems.push(...diskProblems(agreeing, remedies), ...historyProblems(agreeing, unquoted));
   problems.push(...recoveryProblems(voters, kind, commandText), ...settingProblems(members));
   problems.push(...memoryProblems(members), ...leaseProblems(members, commandText));
   problems.push(...clientCertificateProblems(members));
@@ -180,7 +176,7 @@ function* replicationProblems(member: MemberState, members: Members): Generator<
 
 interface RemedyContext {
   readonly commandText: CommandText;
-  readonly freeSpace: (status: Status) => string;
+  readonly remedies: SpaceRemedies;
   /** Whether the cluster is known to have a quorum. */
   readonly hasQuorum: boolean;
   readonly kind: ClusterKind;
@@ -191,7 +187,7 @@ function* memberProblems(
   members: Members,
   context: RemedyContext,
 ): Generator<Problem> {
-  const { commandText, freeSpace, hasQuorum } = context;
+  const { commandText, remedies, hasQuorum } = context;
   const { name, status, error } = member;
   if (member.isWaiting) {
     yield waitProblem(name, error ?? "");
@@ -250,10 +246,13 @@ function* memberProblems(
 
   if (quotaPercent > quotaPercentMax) {
     const problem = `${name} uses ${Math.round(quotaPercent)}% of its quota.`;
-    yield { problem, remedy: freeSpace(status) };
+    yield { problem, remedy: remedies.forQuota(status) };
   }
 
   for (const text of status.errors) {
+    // disks.ts reports these.
+    if (text === reasonDiskShort || text === reasonAtDiskReserve) continue;
+
     // Every member reports every alarm.
     const first = members.find((other) => other.status?.errors.includes(text));
     const [, id, alarm] = /memberID:(\d+)\s+alarm:(\w+)/.exec(text) ?? [];
@@ -265,7 +264,7 @@ function* memberProblems(
     const isIndexAlarm = alarm === "NOSPACE" && raiser?.status?.errors.includes(reasonIndexFull);
     if (text === reasonIndexFull || isIndexAlarm) continue;
 
-    const remedy = chooseRemedy(text, () => freeSpace(status), commandText("alarm disarm"));
+    const remedy = chooseRemedy(text, () => remedies.forQuota(status), commandText("alarm disarm"));
     if (id === undefined) {
       yield { problem: `${name} reports: ${text.trim()}.`, remedy };
     } else {
@@ -305,30 +304,6 @@ function unreachableRemedy(member: MemberState, members: Members, context: Remed
     return `The leader does not reach it either. ${start} If it is permanently lost, ${replacementRemedy(member, context)}`;
   }
   return `It is unknown whether it is running, so run doctor on its host. ${start} Keep its data directory, which may have the only copy of the latest writes. ${see("restart")}`;
-}
-
-function freeSpaceRemedy(
-  { compactableRevision }: Status,
-  commandText: CommandText,
-  space: SpaceAdvice | undefined,
-): string {
-  const defrag = commandText("defrag", "--cluster");
-  const du = commandText("du", "--depth", "2");
-  const compaction = commandText("compaction", `${compactableRevision}`, "--physical");
-  const discard = `discard the history of all keys with ${compaction} and ${defrag}`;
-
-  if (space?.step === "defragment") return `${space.text} Run ${defrag}.`;
-  if (space?.step === "compact" && compactableRevision !== undefined) {
-    return `${space.text} Raise storage-quota or --quota-backend-bytes, or ${discard}.`;
-  }
-  if (space?.step === "delete") {
-    return `${space.text} Raise storage-quota or --quota-backend-bytes, or find keys to delete with ${du}. Deleted keys become history, so run doctor again afterwards.`;
-  }
-
-  const contents = space?.text ?? `${du} shows what fills the store.`;
-  return compactableRevision === undefined
-    ? `${contents} Raise storage-quota or --quota-backend-bytes, or delete keys and run doctor again. ${defrag} reclaims free pages.`
-    : `${contents} Raise storage-quota or --quota-backend-bytes, or ${discard}.`;
 }
 
 function chooseRemedy(error: string, freeSpace: () => string, disarm: string): string {

@@ -1,10 +1,12 @@
-// Reports a disk that is nearly full.
+// Reports disks that are nearly full or have reached their reserve.
 
+import { reasonAtDiskReserve, reasonDiskShort } from "../../base/errors.ts";
 import { sizeText } from "../../base/text/sizeText.ts";
 import type { MetricValues } from "../metrics/metricValues.ts";
 import type { Problem } from "./comparison.ts";
-import type { DiskState, MemberState } from "./memberState.ts";
-import { see } from "./runbooks.ts";
+import type { DiskLimitState, DiskState, MemberState, Members, Status } from "./memberState.ts";
+import type { SpaceRemedies } from "./spaceRemedies.ts";
+import { isNearDiskLimit } from "./spaceRemedies.ts";
 
 /** A disk is nearly full below both limits, as in the alert QuorletDiskNearlyFull. */
 const availableShareMin = 0.1;
@@ -20,17 +22,76 @@ export const parseDisks = (values: MetricValues): readonly DiskState[] =>
       : [];
   });
 
-/**
- * A full disk is a problem of its own. Both directories usually share a disk, so one is reported.
- */
-export function* diskProblems({ name, status }: MemberState): Generator<Problem> {
-  const disk = status?.disks?.find(
+/** @returns undefined if the member does not report such a limit. */
+export function parseDiskLimit(values: MetricValues): DiskLimitState | undefined {
+  const bytes = values.get('quorlet_space_limit_bytes{limit="disk"}');
+  if (bytes === undefined) return undefined;
+
+  return {
+    bytes,
+    usedBytes: values.get("quorlet_quota_used_bytes") ?? 0,
+    isReserveTaken: values.get("quorlet_disk_reserve_taken") === 1,
+  };
+}
+
+const isAtReserve = ({ status }: MemberState): boolean =>
+  status?.errors.includes(reasonAtDiskReserve) === true;
+
+/** Reports at most one problem for a disk. A full disk is a problem of its own. */
+export function* diskProblems(members: Members, remedies: SpaceRemedies): Generator<Problem> {
+  const isShort = members.some(({ status }) => status?.errors.includes(reasonDiskShort));
+  if (isShort) yield describeShortage(members, remedies);
+
+  for (const member of members) {
+    const { name, status } = member;
+    if (status === undefined || status.writeObstacle === "disk full") continue;
+
+    if (!isAtReserve(member)) {
+      yield* nearlyFullProblems(name, status, remedies);
+    } else if (!isShort) {
+      yield {
+        problem: `${name} has reached the reserve of its disk. This does not stop the writes of the cluster, so the disk may fill completely.`,
+        remedy: remedies.forDisks([status]),
+      };
+    }
+  }
+}
+
+function describeShortage(members: Members, remedies: SpaceRemedies): Problem {
+  const full = members.filter(isAtReserve);
+  const names = full.map(({ name }) => name).join(", ");
+  const sentences = ["The cluster rejects writes that need space, because disk space is short."];
+  if (full.length === 1) sentences.push(`${names} has reached the reserve of its disk.`);
+  if (full.length > 1) sentences.push(`${names} have reached the reserve of their disks.`);
+  if (members.some(({ isLearner, status }) => !isLearner && status === undefined)) {
+    sentences.push("Writes resume when a majority of the voters is connected and has space.");
+  }
+
+  const remedy = remedies.forDisks(full.flatMap(({ status }) => status ?? []));
+  return { problem: sentences.join(" "), remedy };
+}
+
+/** Both directories usually share a disk, so one is reported. */
+function* nearlyFullProblems(
+  name: string,
+  status: Status,
+  remedies: SpaceRemedies,
+): Generator<Problem> {
+  const { diskLimit, disks = [] } = status;
+  const disk = disks.find(
     (one) => one.availableBytes < Math.min(availableShareMin * one.sizeBytes, availableBytesMin),
   );
-  if (disk === undefined || status?.writeObstacle === "disk full") return;
 
-  yield {
-    problem: `${name} has a nearly full disk: ${sizeText(disk.availableBytes)} of ${sizeText(disk.sizeBytes)} are free.`,
-    remedy: `Free space on the file system of its ${disk.directory === "log" ? "log" : "data directory"}, or enlarge it. ${see("faults")}`,
-  };
+  if (disk !== undefined) {
+    yield {
+      problem: `${name} has a nearly full disk: ${sizeText(disk.availableBytes)} of ${sizeText(disk.sizeBytes)} are free.`,
+      remedy: disk.directory === "log" ? remedies.forLog() : remedies.forDisks([status]),
+    };
+  } else if (diskLimit !== undefined && isNearDiskLimit(status)) {
+    const percent = Math.floor((100 * diskLimit.usedBytes) / diskLimit.bytes);
+    yield {
+      problem: `The store of ${name} uses ${percent}% of the ${sizeText(diskLimit.bytes)} that its disk allows.`,
+      remedy: remedies.forDisks([status]),
+    };
+  }
 }

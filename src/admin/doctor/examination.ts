@@ -6,10 +6,11 @@ import { authenticationNotes } from "./authentication.ts";
 import { examineBackups } from "./backup.ts";
 import { waitProblems } from "./clientWait.ts";
 import { type Diagnosis, diagnose, voterNotes } from "./diagnosis.ts";
+import { historyNotes } from "./history.ts";
 import type { Inquiry } from "./inquiry.ts";
 import type { Members } from "./memberState.ts";
 import { memoryNotes } from "./memory.ts";
-import { arbiterNotes, drillNotes, settingNotes, slowedClientNotes } from "./notes.ts";
+import { arbiterNotes, drillNotes, slowedClientNotes } from "./notes.ts";
 import { policyProblems } from "./policies.ts";
 import { surveySpace } from "./space.ts";
 import { type SurveyedCluster, survey } from "./survey.ts";
@@ -70,7 +71,7 @@ export async function examineMembers(
     ...slowedClientNotes(members),
   ];
   if (isOfInit) {
-    for (const note of settingNotes(members, commandText)) notes.push(note);
+    for (const note of historyNotes(members, commandText)) notes.push(note);
   }
   for (const note of [...backup.notes, ...memoryNotes(members)]) notes.push(note);
 

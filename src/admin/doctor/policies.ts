@@ -130,7 +130,7 @@ function* retentionProblems(members: readonly MemberConfig[]): Generator<Problem
     ? durationText(1_000 * Math.round(historyMs / 1_000))
     : `${historyRevisions} revisions`;
   yield {
-    problem: `The retention of ${text} is not met: history was compacted early to fit a quota, and only ${kept} of it remain.`,
-    remedy: `The leader's log names the quota. Raise it, or lower retention with config set. ${see("freeSpace")}`,
+    problem: `The retention of ${text} is not met: history was compacted early because space was short, and only ${kept} of it remain.`,
+    remedy: `The log of a voter names the limit. Raise it, or lower retention with config set. ${see("freeSpace")}`,
   };
 }

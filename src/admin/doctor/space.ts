@@ -4,7 +4,7 @@ import { sizeText } from "../../base/text/sizeText.ts";
 import { decodeUsageReport, encodeUsage } from "../../client/kv/usage.ts";
 import {
   adviceRequest,
-  nearlyFullShare,
+  findFullest,
   type SpaceAdvice,
   spaceAdvice,
 } from "../../protocol/usage/advice.ts";
@@ -25,14 +25,17 @@ export async function surveySpace(
   inquiry: Inquiry,
   members: Members,
 ): Promise<SpaceAdvice | undefined> {
-  const [fullest] = members.toSorted(
-    (a, b) => (b.status?.quotaPercent ?? 0) - (a.status?.quotaPercent ?? 0),
+  const fullest = findFullest(
+    members.flatMap(({ name, status }) => {
+      const { url, store, diskLimit } = status ?? {};
+      const onDisk = diskLimit && { usedBytes: diskLimit.usedBytes, quotaBytes: diskLimit.bytes };
+      return [store, onDisk].flatMap((size) => (size && url ? { name, url, ...size } : []));
+    }),
   );
-  const { url, store, quotaPercent = 0 } = fullest?.status ?? {};
-  if (!fullest || !url || !store || quotaPercent <= 100 * nearlyFullShare) return;
+  if (fullest === undefined) return;
 
   const report = await inquiry.at(
-    url,
+    fullest.url,
     (member) => decodeUsageReport(member.download(usagePath, encodeUsage(adviceRequest))),
     { isLast: true },
   );
@@ -43,5 +46,5 @@ export async function surveySpace(
   }
 
   const name = (latin1: string): string => shortened(nameText(latin1), nameWidthMax);
-  return report && spaceAdvice(report, store, { size: sizeText, name });
+  return report && spaceAdvice(report, fullest, { size: sizeText, name });
 }

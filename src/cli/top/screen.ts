@@ -88,12 +88,14 @@ const ownColumns: readonly Column[] = [
   ),
   numberColumn("UNFLUSHED", ({ trend }) => trend.value("quorlet_unflushed_bytes"), sizeText),
   numberColumn("SLOW WATCHERS", ({ trend }) => trend.value("quorlet_watch_behind")),
-  numberColumn(
-    "FULL IN",
-    ({ trend }) => 1_000 * Math.round(trend.value("quorlet_quota_reached_seconds")),
-    durationText,
-  ),
+  numberColumn("FULL IN", estimateFullInMs, durationText),
 ];
+
+/** A store whose history will be compacted first is not expected to fill. */
+function estimateFullInMs({ trend }: ReachableRow): number {
+  if (trend.value("quorlet_early_compaction_expected") === 1) return Infinity;
+  return 1_000 * Math.round(trend.value("quorlet_quota_reached_seconds"));
+}
 
 /** Columns for sorting; "" is the order of the endpoints. */
 export const sortNames: readonly string[] = [

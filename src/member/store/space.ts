@@ -7,20 +7,20 @@ import type { DiskLimit } from "./diskLimit.ts";
 import { Growth, sampleIntervalMs } from "./growth.ts";
 import type { LogRoom } from "./logCompaction.ts";
 import type { MemoryAlarm } from "./memoryAlarm.ts";
-import { isPrefixShort, isShort, type SpaceLimit, type SpaceLimitName } from "./spaceLimits.ts";
+import {
+  isPrefixShort,
+  isShort,
+  limitTexts,
+  needsCompaction,
+  type SpaceLimit,
+  type SpaceLimitName,
+} from "./spaceLimits.ts";
 import type { StoreSpace } from "./storeMaintenance.ts";
 
 /** A row can leave more than half of its pages unused. */
 const paddingPerByteMax = 2;
 /** How long before a limit is reached a warning is logged. */
 const forecastSec = 3_600;
-
-const limitTexts: Readonly<Record<SpaceLimitName, string>> = {
-  quota: "its quota",
-  index: "the memory limit of its index",
-  disk: "the reserve of its disk",
-  memory: "its share of the memory budget",
-};
 
 export interface SpaceForecast extends SpaceLimit {
   /** Seconds until the limit is reached at the current rate; Infinity if it will not be. */
@@ -42,6 +42,8 @@ export class Space implements StoreSpace {
     memory: new Growth(),
   };
   #sampledMs = -Infinity;
+  /** The compacted revision, and when this member first saw it. */
+  #compacted: { readonly revision: number; readonly sinceMs: number } | undefined;
   /** The last result of `mayBeShort`, and the applied index for which it holds. */
   #lastCheck = { applied: -1, mayBeShort: false };
 
@@ -67,6 +69,33 @@ export class Space implements StoreSpace {
         return { name, bytes, usedBytes, secondsLeft };
       });
     return forecasts.sort((a, b) => a.secondsLeft - b.secondsLeft);
+  }
+
+  /** Whether history will be compacted early before the first limit is reached. */
+  get expectsEarlyCompaction(): boolean {
+    const { identity, raft, state } = this.#context;
+    if (state.current.config.values.retentionMin === undefined) return false;
+
+    // A learner does not compact for its own memory or disk.
+    const isVoter = raft.membership.voters.includes(identity.id);
+    const { forecasts } = this;
+    const horizonSec = Math.max(forecastSec, forecasts[0]?.secondsLeft ?? 0);
+    return forecasts
+      .filter(({ secondsLeft }) => secondsLeft <= horizonSec)
+      .every((limit) => (isVoter || limit.name === "quota") && !needsCompaction(limit));
+  }
+
+  /** The time since the last compaction, or since this member started. */
+  get uncompactedSec(): number {
+    const { ports, state } = this.#context;
+    if (this.#compacted?.revision !== state.current.store.compactedRevision) return 0;
+    return (ports.clock.nowMs() - this.#compacted.sinceMs) / 1_000;
+  }
+
+  /** Whether free pages in the store would not return the reserve of the disk. */
+  get isDiskReserveTaken(): boolean {
+    const { disk } = this.#parts;
+    return disk.isReached && disk.historyLimit.bytes === Infinity;
   }
 
   /** Whether history takes space that is needed. */
@@ -98,8 +127,10 @@ export class Space implements StoreSpace {
   }
 
   tick(): void {
-    const { ports, rateLimitedLog } = this.#context;
+    const { ports, rateLimitedLog, state } = this.#context;
     const nowMs = ports.clock.nowMs();
+    const revision = state.current.store.compactedRevision;
+    if (revision !== this.#compacted?.revision) this.#compacted = { revision, sinceMs: nowMs };
     if (nowMs - this.#sampledMs < sampleIntervalMs) return;
 
     this.#sampledMs = nowMs;
@@ -109,6 +140,8 @@ export class Space implements StoreSpace {
 
     const [first] = this.forecasts;
     if (first === undefined || first.secondsLeft > forecastSec || first.secondsLeft === 0) return;
+    if (this.expectsEarlyCompaction) return;
+
     const message = `at this rate the database reaches ${limitTexts[first.name]} within the hour`;
     rateLimitedLog.warn("forecast", message, {
       in: `${Math.ceil(first.secondsLeft / 60)}m`,

@@ -3,7 +3,15 @@
 import type { PrefixQuota } from "../../state/mvcc/prefixQuotas.ts";
 
 /** `memory` limits a store without a disk, which competes with the index for the budget. */
-export type SpaceLimitName = "quota" | "index" | "disk" | "memory";
+export const spaceLimitNames = ["quota", "index", "disk", "memory"] as const;
+export type SpaceLimitName = (typeof spaceLimitNames)[number];
+
+export const limitTexts: Readonly<Record<SpaceLimitName, string>> = {
+  quota: "its quota",
+  index: "the memory limit of its index",
+  disk: "the reserve of its disk",
+  memory: "its share of the memory budget",
+};
 
 export interface SpaceLimit {
   readonly name: SpaceLimitName;

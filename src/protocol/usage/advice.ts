@@ -34,6 +34,7 @@ const notableShare = 0.2;
 export interface StoreSize {
   /** The used pages, which the quota counts. */
   readonly usedBytes: number;
+  /** The quota, or the size that the disk allows. */
   readonly quotaBytes: number;
 }
 
@@ -42,6 +43,8 @@ export interface SpaceAdvice {
   readonly step: "defragment" | "compact" | "delete" | "unknown";
   /** The prefix or key that takes the most space; undefined if there are no keys. */
   readonly largest: (NamedUsage & { readonly isPrefix: boolean }) | undefined;
+  /** The estimated size of a defragmented copy of the store after that step. */
+  readonly copyBytes: number;
   /** The advice in complete sentences. */
   readonly text: string;
 }
@@ -51,10 +54,17 @@ interface Formats {
   readonly name: (latin1: string) => string;
 }
 
+/** @returns undefined unless a store is nearly full. */
+export function findFullest<T extends StoreSize>(stores: readonly T[]): T | undefined {
+  const shareOf = ({ usedBytes, quotaBytes }: StoreSize): number => usedBytes / quotaBytes;
+  const nearlyFull = stores.filter((store) => shareOf(store) > nearlyFullShare);
+  return nearlyFull.sort((a, b) => shareOf(b) - shareOf(a))[0];
+}
+
 /** @param report the response to `adviceRequest`. */
 export function spaceAdvice(report: UsageReport, store: StoreSize, formats: Formats): SpaceAdvice {
   const { size, name } = formats;
-  const step = chooseStep(report, store);
+  const { step, copyBytes } = chooseStep(report, store);
   const largest = findLargest(report);
 
   const live = size(report.total.liveBytes);
@@ -65,25 +75,30 @@ export function spaceAdvice(report: UsageReport, store: StoreSize, formats: Form
     delete: `Compaction alone will not help: ${live} is live keys and ${history} is history. Deleting keys will.`,
     unknown: "Only the keys that this user may read were counted; root sees all.",
   }[step];
-  if (largest === undefined) return { step, largest, text: verdict };
+  if (largest === undefined) return { step, copyBytes, largest, text: verdict };
 
   const percent = Math.round((100 * storedBytes(largest)) / storedBytes(report.total));
   const parts = `${size(largest.liveBytes)} live and ${size(largest.historyBytes)} of history`;
   const subject = `The largest ${largest.isPrefix ? "prefix" : "key"} is ${name(largest.name)}`;
-  return { step, largest, text: `${subject}, with ${parts} (${percent}%). ${verdict}` };
+  return { step, copyBytes, largest, text: `${subject}, with ${parts} (${percent}%). ${verdict}` };
 }
 
-function chooseStep({ total, isPartial }: UsageReport, store: StoreSize): SpaceAdvice["step"] {
-  if (isPartial) return "unknown";
+function chooseStep(
+  { total, isPartial }: UsageReport,
+  store: StoreSize,
+): Pick<SpaceAdvice, "step" | "copyBytes"> {
+  if (isPartial) return { step: "unknown", copyBytes: store.usedBytes };
 
   const allRowBytes = storedBytes(total) + total.revisions * rowOverheadBytes;
   const liveRowBytes = total.liveBytes + total.keys * rowOverheadBytes;
   const overhead = Math.min(pageOverheadMax, store.usedBytes / Math.max(1, allRowBytes));
-  const fits = (rowBytes: number): boolean =>
-    rowBytes * overhead < nearlyFullShare * store.quotaBytes;
+  const bytesMax = nearlyFullShare * store.quotaBytes;
 
-  if (fits(allRowBytes)) return "defragment";
-  return fits(liveRowBytes) ? "compact" : "delete";
+  const allBytes = allRowBytes * overhead;
+  if (allBytes < bytesMax) return { step: "defragment", copyBytes: allBytes };
+
+  const liveBytes = liveRowBytes * overhead;
+  return { step: liveBytes < bytesMax ? "compact" : "delete", copyBytes: liveBytes };
 }
 
 function findLargest(report: UsageReport): SpaceAdvice["largest"] {

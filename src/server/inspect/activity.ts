@@ -112,7 +112,8 @@ export class Activity {
   #take(probe: Probe): Omit<ActivitySample, "isRoot"> {
     const { member, link } = this.#parts;
     const peers = member.service.members().filter(({ id }) => id !== member.id);
-    const { quota, conflict, historyDifferences, stateComparisons } = member.internals.numbers();
+    const { quota, spaceForecasts, conflict, historyDifferences, stateComparisons } =
+      member.internals.numbers();
     const { bytes, usedBytes } = quota;
     const differences = [
       ...[...historyDifferences].map(([id, { index }]) => ({ peer: id.toString(16), index })),
@@ -120,7 +121,8 @@ export class Activity {
         differingParts(comparison).map((part) => ({ peer: id.toString(16), part })),
       ),
     ];
-    const { leader, historyId, isOutOfMemory } = member.service.status();
+    const { leader, historyId, isOutOfMemory, isAtDiskReserve, isDiskShort } =
+      member.service.status();
     const alarms = member.service.alarms();
 
     return {
@@ -132,6 +134,9 @@ export class Activity {
         obstacle: member.internals.writeObstacle,
         usedBytes,
         quotaBytes: Number.isFinite(bytes) ? bytes : undefined,
+        diskLimitBytes: spaceForecasts.find(({ name }) => name === "disk")?.bytes,
+        isAtDiskReserve,
+        isDiskShort,
         isOutOfMemory,
       },
       routes: Object.fromEntries(peers.map(({ id }) => [id.toString(16), link.route?.(id)])),

@@ -46,6 +46,11 @@ export interface StorageView {
   /** The bytes that count against the quota. */
   readonly usedBytes: number;
   readonly quotaBytes?: number | undefined;
+  /** The size that the store may reach before its disk is at the reserve. */
+  readonly diskLimitBytes?: number | undefined;
+  readonly isAtDiskReserve?: boolean | undefined;
+  /** Whether the cluster rejects writes that need space, for lack of disk space. */
+  readonly isDiskShort?: boolean | undefined;
   /** Whether the member has raised NOSPACE because its index of keys has no memory left. */
   readonly isOutOfMemory?: boolean | undefined;
 }

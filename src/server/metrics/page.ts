@@ -34,6 +34,7 @@ import { writeQuotas } from "./quotaFamilies.ts";
 import { writeApply, writeRequests } from "./requestFamilies.ts";
 import { writeFrames, writeRoutes } from "./routeFamilies.ts";
 import { Runtime } from "./runtime.ts";
+import { writeSpace } from "./spaceFamilies.ts";
 import { byMember, MetricsText, type Series } from "./text.ts";
 
 export interface MetricsSources {
@@ -79,6 +80,7 @@ export class MetricsPage {
     writeServer(text, numbers, this.#sources);
     writeDisk(text, numbers, this.#sources.disk);
     writeDiskUsage(text, this.#sources.diskUsage?.() ?? [], numbers.status.isDiskFull === true);
+    writeSpace(text, numbers);
     writeStore(text, numbers);
     writeApply(text, numbers);
     writeRequests(text, numbers);
@@ -406,17 +408,6 @@ function writeQuorletFamilies(text: MetricsText, numbers: MemberNumbers): void {
     "quorlet_store_preloaded_bytes_total",
     "Bytes read to bring a cold store that fits in memory into the page cache.",
     preloadedBytes,
-  );
-
-  text.gauge(
-    "quorlet_quota_used_bytes",
-    "Bytes counted against the quota: used pages of the store plus pending writes.",
-    numbers.quota.usedBytes,
-  );
-  text.gauge(
-    "quorlet_quota_reached_seconds",
-    "Seconds until the store reaches its quota or the limit of its index or disk, whichever comes first. It is estimated from the growth in the last 15 minutes.",
-    numbers.spaceForecasts[0]?.secondsLeft ?? Infinity,
   );
 
   text.gauge(

@@ -23,7 +23,7 @@ export function writeQuotas(text: MetricsText, numbers: MemberNumbers): void {
   );
   text.counter(
     "quorlet_early_compactions_total",
-    "Compactions that this member has started because the store or a prefix was near its quota.",
+    "Compactions that this member has started because a quota, its memory or its disk was nearly full.",
     numbers.counters.earlyCompactions,
   );
 

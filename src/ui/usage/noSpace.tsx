@@ -1,10 +1,10 @@
-// During a NOSPACE alarm: its effect, what fills the store, and how to free space.
+// During a NOSPACE alarm or a shortage of disk space: its effect, what fills the store, and how to free space.
 
 import { sizeText } from "../../base/text/sizeText.ts";
 import { requestUsage } from "../../client/kv/usage.ts";
 import {
   adviceRequest,
-  nearlyFullShare,
+  findFullest,
   type SpaceAdvice,
   spaceAdvice,
 } from "../../protocol/usage/advice.ts";
@@ -50,12 +50,15 @@ function describeRaiser(id: Id, members: readonly SceneMember[]): string {
 }
 
 export function NoSpaceAdvice({ session }: { readonly session: Session }) {
-  const [fullest] = (session.history.scenes.value.at(-1)?.members ?? [])
-    .flatMap(({ storage }) => {
-      const { usedBytes = 0, quotaBytes = Infinity } = storage ?? {};
-      return usedBytes > nearlyFullShare * quotaBytes ? [{ usedBytes, quotaBytes }] : [];
-    })
-    .sort((a, b) => b.usedBytes / b.quotaBytes - a.usedBytes / a.quotaBytes);
+  const members = session.history.scenes.value.at(-1)?.members ?? [];
+  const fullest = findFullest(
+    members.map(({ storage }) => {
+      const { usedBytes = 0, quotaBytes = Infinity, diskLimitBytes = Infinity } = storage ?? {};
+      // Only doctor knows whether such a disk has space for a defragmentation.
+      const isOnDisk = diskLimitBytes < quotaBytes;
+      return { usedBytes, quotaBytes: Math.min(quotaBytes, diskLimitBytes), isOnDisk };
+    }),
+  );
   const isFull = fullest !== undefined;
 
   const { value: report } = useLoaded(
@@ -68,7 +71,7 @@ export function NoSpaceAdvice({ session }: { readonly session: Session }) {
   const { text, step, largest } = spaceAdvice(report, fullest, { size: sizeText, name: shownKey });
   return (
     <p class="note">
-      {text} {nextSteps[step]}{" "}
+      {text} {fullest.isOnDisk ? "" : nextSteps[step]}{" "}
       <a href={formatHref("usage", largest?.isPrefix ? largest.name : "")}>Show usage</a>
     </p>
   );

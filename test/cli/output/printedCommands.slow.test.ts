@@ -72,10 +72,15 @@ test("on the host of an init cluster, the advice of doctor and of a failed comma
   };
 
   const fresh = await quorlet("doctor");
-  assert.match(fresh.stdout, /^Note: +Automatic compaction is off/m);
-  assert.doesNotMatch(fresh.stdout, /no quota|^(?!.*"quorlet ).{81}/m);
+  assert.doesNotMatch(fresh.stdout, /compaction is off|^(?!.*"quorlet ).{81}/m);
   // A busy machine can have a slow disk.
   assert.equal(fresh.code, fresh.stdout.includes("disk sync") ? 1 : 0);
+
+  await quorlet("config set retention-min off");
+  const advised = (await quorlet("doctor")).stdout;
+  assert.match(advised, /^Note: +Automatic compaction is off/m);
+  await runPrinted(/"(quorlet config set .*?)"/.exec(advised)?.[1]);
+  assert.equal((await quorlet("config get retention-min")).stdout, "1h\n");
 
   for (let i = 0; (await quorlet("put a", "x".repeat(500_000))).code === 0; i++) assert.ok(i < 20);
   const { stdout } = await quorlet("doctor");

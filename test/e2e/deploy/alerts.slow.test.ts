@@ -162,6 +162,31 @@ test("disk alerts fire once for a full or nearly full disk, but not for a large 
   ]);
 });
 
+test("alerts tell a shortage from one disk at its reserve, and wait for an early compaction", {
+  skip,
+}, () => {
+  const scenario = (firing: string[], values: Readonly<Record<string, number>>): object => {
+    const input_series = Object.entries(values).map(([name, value]) => ({
+      series: `quorlet_${name}`,
+      values: `${value}+0x10`,
+    }));
+    const exp_samples = firing.map((name) => ({ labels: `{alertname="${name}"}`, value: 1 }));
+    const expr = 'count by (alertname) (ALERTS{alertstate="firing"})';
+    const promql_expr_test = [{ expr, eval_time: "10m", exp_samples }];
+    return { interval: "1m", input_series, promql_expr_test };
+  };
+
+  const soon = { quota_reached_seconds: 600 };
+  checkWithPromtool([
+    scenario([], { disk_reserve_reached: 0, disk_short: 0 }),
+    scenario(["QuorletDiskReserveReached"], { disk_reserve_reached: 1, disk_short: 0 }),
+    scenario(["QuorletDiskShort"], { disk_reserve_reached: 1, disk_short: 1 }),
+    scenario(["QuorletQuotaReachedSoon"], soon),
+    scenario(["QuorletQuotaReachedSoon"], { ...soon, early_compaction_expected: 0 }),
+    scenario([], { ...soon, early_compaction_expected: 1 }),
+  ]);
+});
+
 test("alerts fire for a different history, also since a restore, and for a different state", {
   skip,
 }, () => {

@@ -99,7 +99,10 @@ test("the check follows a member through a hang, a crash and an alarm", { skip }
   await container.until(/^healthy$/);
 
   await post(client, "maintenance/alarm", { action: "ACTIVATE", alarm: "NOSPACE", memberID: "1" });
-  assert.match(await container.check(), /ALARM NOSPACE/);
+  await container.until(/^healthy$/);
+
+  await post(client, "maintenance/alarm", { action: "ACTIVATE", alarm: "CORRUPT", memberID: "1" });
+  assert.match(await container.check(), /ALARM CORRUPT/);
 
   await second.stop();
   assert.equal(container.sockets.length, 1, "only the killed process has left its socket");

@@ -29,7 +29,7 @@ test("writes stop at the reserve without an alarm, and a compaction restores the
 test("one small disk of three stops writes only while another voter is absent", () => {
   const sized = new SizedCluster(disksOf(200, 9_000, 9_000));
   assert.equal(sized.writeUpTo(50), 50);
-  assert.equal(sized.cluster.member(m1).internals.numbers().isAtDiskReserve, true);
+  assert.equal(sized.cluster.member(m1).internals.numbers().status.isAtDiskReserve, true);
 
   const absent = sized.cluster.ids.find((id) => id !== m1 && id !== sized.leader.id) ?? m1;
   sized.cluster.crash(absent);

@@ -103,6 +103,25 @@ groups:
           summary: "The disk of {{ $labels.instance }} is full"
           description: "The member rejects writes, and commits cannot count on it. Free space on its file system."
 
+      # Every member reports this state, which raises no alarm.
+      - alert: QuorletDiskShort
+        expr: max by (job) (quorlet_disk_short) == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The cluster {{ $labels.job }} rejects writes for lack of disk space"
+          description: "Reads, deletions and compactions still work. Enlarge the disks, or run quorlet doctor for the commands that free space."
+
+      - alert: QuorletDiskReserveReached
+        expr: quorlet_disk_reserve_reached == 1 unless quorlet_disk_short == 1 unless quorlet_disk_full == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has reached the reserve of its disk"
+          description: "The cluster keeps accepting writes, so this disk may fill completely. Enlarge it, or run quorlet doctor for the commands that free space."
+
       # Less than 10% and less than 5 GiB are free. The log and the store usually share a file system.
       - alert: QuorletDiskNearlyFull
         expr: >-
@@ -125,14 +144,15 @@ groups:
           summary: "{{ $value | humanize }} proposals per second are failing on {{ $labels.instance }}"
           description: "Proposals time out, or there is no leader. Check the leader, the network and the disks."
 
+      # With retention-min, growth matters only once early compaction cannot stop it.
       - alert: QuorletQuotaReachedSoon
-        expr: quorlet_quota_reached_seconds < 3600
+        expr: quorlet_quota_reached_seconds < 3600 unless quorlet_early_compaction_expected == 1
         for: 5m
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} will reach its quota in {{ $value | humanizeDuration }}"
-          description: "Writes are rejected at the quota. Delete keys and compact the history, or raise storage-quota or --quota-backend-bytes."
+          summary: "{{ $labels.instance }} will reach its quota or the limit of its memory or disk in {{ $value | humanizeDuration }}"
+          description: "Writes may be rejected there. quorlet_space_reached_seconds names the limit. Raise it, or delete keys and compact the history."
 
       - alert: QuorletQuotaNearlyUsed
         expr: quorlet_quota_used_bytes / etcd_server_quota_backend_bytes > 0.9
