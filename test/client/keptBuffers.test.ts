@@ -104,6 +104,8 @@ for (const [transport, connect] of Object.entries(transports)) {
       const count = await countKeptPools((index) => create(client, `${kind}-${index}`));
       if (count > keptPoolsMax) offenders.push(kind);
     }
+    const addClient = (): Promise<number> => clients.use(connect(cluster)).watch("key").ready();
+    if ((await countKeptPools(addClient)) > keptPoolsMax) offenders.push("client");
 
     assert.deepEqual(offenders, []);
   });

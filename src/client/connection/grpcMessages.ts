@@ -34,7 +34,8 @@ export class MessageCollector {
 
       // The other transports also deliver a plain array, and not a Buffer.
       messages.push(new Uint8Array(bytes.buffer, bytes.byteOffset + prefixBytes, length));
-      this.#chunks = [bytes.subarray(this.#neededBytes)];
+      // An empty view would keep the whole chunk alive for as long as the stream is idle.
+      this.#chunks = bytes.length > this.#neededBytes ? [bytes.subarray(this.#neededBytes)] : [];
       this.#bytes -= this.#neededBytes;
       this.#neededBytes = prefixBytes;
     }
