@@ -32,7 +32,7 @@ const allowedImports = {
   cli: [...setupLayers, "gateway", "admin", "bench"],
   simulator: serverLayers,
   ui: ["base", "protocol", "member", "server", "client", "admin"],
-  src: [...clusterLayers, "cli"],
+  src: [...clusterLayers, "setup", "cli"],
   bench: [...clusterLayers, "restore", "backup", "admin", "cli", "src"],
   workers: [...serverLayers, "simulator", "bench"],
 };

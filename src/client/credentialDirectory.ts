@@ -1,7 +1,19 @@
 // Reads a directory that `quorlet credentials` has written. It holds no paths, so it can be moved.
 import { FileError, namingFile } from "../base/fileError.ts";
+import { isTunnelUrl } from "../net/tunnelUrl.ts";
 
 export const credentialNames = { ca: "ca.crt", key: "client.key", cert: "client.crt" } as const;
+/** This file has the endpoints that Quorlet last listed, and is empty if the user chose them. */
+export const membersName = ".members";
+
+/** A tunnel's URL also counts, since it carries https. */
+export const isHttpsUrl = (url: string): boolean =>
+  (url.startsWith("https://") && URL.canParse(url)) || isTunnelUrl(url);
+
+/** The client URLs in a member's response, as the directory lists them. */
+export function endpointsIn({ endpoints }: Readonly<Record<string, unknown>>): string {
+  return Array.isArray(endpoints) ? endpoints.map(String).filter(isHttpsUrl).join() : "";
+}
 
 /** Converts the file `endpoints` to a list with commas. If edited, it may have one URL per line. */
 export const parseEndpoints = (text: string): string => text.match(/[^\s,]+/g)?.join() ?? "";

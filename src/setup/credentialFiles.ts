@@ -6,19 +6,22 @@
 // `kubectl cp` skips symbolic links and delivers hard links as empty files.
 
 import { randomBytes } from "node:crypto";
-import { existsSync, ftruncateSync, lstatSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, ftruncateSync, lstatSync, rmSync, statSync, writeFileSync } from "node:fs";
 import fs from "node:fs/promises";
 import path from "node:path";
 import { unreachable } from "../base/assert.ts";
+import { attempt } from "../base/attempt.ts";
 import { errorCode, errorMessage } from "../base/builtins.ts";
 import { namingFile } from "../base/fileError.ts";
 import { StartError } from "../base/startError.ts";
-import { credentialNames as names, parseEndpoints } from "../client/credentialDirectory.ts";
-import { type Json, listOf } from "../server/enrollment/protocol.ts";
+import {
+  membersName,
+  credentialNames as names,
+  parseEndpoints,
+} from "../client/credentialDirectory.ts";
 import { readTextFile, writeFileDurably } from "../storage/jsonFile.ts";
 import { makeDirectoryDurably, syncDirectoryAsync, syncHandle } from "../storage/syncDirectory.ts";
 import { AclError, copyAccess, mayHaveAcl, removeAcl, unlessForbidden } from "./fileAccess.ts";
-import { isHttpsUrl } from "./joinToken.ts";
 
 export interface Credentials {
   readonly ca: string;
@@ -28,16 +31,13 @@ export interface Credentials {
 
 const parts = ["ca", "key", "cert"] as const;
 const currentName = ".current";
-/** This file has the endpoints that Quorlet last listed, and is empty if the user chose them. */
-const membersName = ".members";
 const reloadedName = ".reloaded";
 const versionPrefix = ".version-";
 /** A younger version may be one that another process is writing. */
 const abandonedMs = 60_000;
-
-/** The client URLs in a member's response, as the directory lists them. */
-export const endpointsIn = ({ endpoints }: Json): string =>
-  listOf(endpoints).map(String).filter(isHttpsUrl).join();
+const lockName = ".lock";
+/** An older lock was left by a crash, or belongs to a renewal that hangs. */
+export const lockMsMax = 10_000;
 
 export class CredentialFiles {
   readonly path: string;
@@ -77,9 +77,45 @@ export class CredentialFiles {
         : recorded === listed || (recorded !== "" && listed === members);
     if (listed !== "" && !isGenerated) return false;
 
-    if (listed !== members) await this.#writeNote("endpoints", members);
-    if (recorded !== members) await this.#recordMembers(members);
+    if (listed === members && recorded === members) return true;
+    await this.withLock(async () => {
+      if (this.endpoints !== listed) return;
+      if (listed !== members) await this.#writeNote("endpoints", members);
+      if (recorded !== members) await this.#recordMembers(members);
+    });
     return true;
+  }
+
+  /**
+   * Keeps the processes that share the directory from doing the same work at once. A lock is taken
+   * over after `ageMsMax`, so `replace` does not depend on it.
+   *
+   * @returns undefined, without calling `work`, if another process has the lock.
+   */
+  async withLock<T>(work: () => Promise<T>, ageMsMax = lockMsMax): Promise<T | undefined> {
+    const file = path.join(this.path, lockName);
+    const unlock = (): void => attempt(() => rmSync(file, { force: true }));
+    const found = lstatSync(file, { throwIfNoEntry: false });
+    if (found !== undefined) {
+      if (Math.abs(Date.now() - found.mtimeMs) < ageMsMax) return undefined;
+      unlock();
+    }
+
+    try {
+      namingFile("write", file, () => writeFileSync(file, "", { flag: "wx" }));
+    } catch (error) {
+      if (errorCode(error) === "EEXIST") return undefined;
+      throw error;
+    }
+
+    // A script may end while it waits for a member.
+    process.once("exit", unlock);
+    try {
+      return await work();
+    } finally {
+      process.off("exit", unlock);
+      unlock();
+    }
   }
 
   /** Without the record, an outdated list cannot be told from one that the user has written. */

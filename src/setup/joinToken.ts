@@ -5,7 +5,7 @@
 
 import { randomBytes } from "node:crypto";
 import { StartError } from "../base/startError.ts";
-import { isTunnelUrl } from "../net/tunnelUrl.ts";
+import { isHttpsUrl } from "../client/credentialDirectory.ts";
 import type { ClusterIds } from "../protocol/clusterIds.ts";
 
 export interface JoinToken {
@@ -52,7 +52,3 @@ export function parseToken(text: string): JoinToken {
     "the join token is malformed or incomplete: it must start with qjt1 and have four parts separated by dots",
   );
 }
-
-/** A tunnel's URL also counts, since it carries https. */
-export const isHttpsUrl = (url: string): boolean =>
-  (url.startsWith("https://") && URL.canParse(url)) || isTunnelUrl(url);

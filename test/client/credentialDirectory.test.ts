@@ -5,10 +5,10 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { freePorts } from "../../bench/harness/ports.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
-import { connectFromDirectory } from "../../src/client/connect.ts";
 import { directoryFlags } from "../../src/client/credentialDirectory.ts";
 import { issueCertificate } from "../../src/server/tls/issue.ts";
 import { CredentialFiles } from "../../src/setup/credentialFiles.ts";
+import { connectFromDirectory } from "../../src/setup/credentials/connect.ts";
 import { retryTransient } from "../support/turns.ts";
 
 test("endpoints are separated by commas or lines, and an empty list is an error", () => {

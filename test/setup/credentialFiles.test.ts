@@ -327,3 +327,20 @@ test("the endpoints follow the members unless the user has written them", async 
     assert.equal(files.endpoints, expected);
   }
 });
+
+test("the lock admits one process, and is taken over when it is old", async () => {
+  const files = await written();
+  const other = new CredentialFiles(files.path);
+  const work = async (): Promise<string> => "done";
+
+  await files.withLock(async () => assert.equal(await other.withLock(work), undefined));
+  await assert.rejects(files.withLock(async () => assert.fail()));
+  assert.equal(await other.withLock(work), "done");
+
+  const lock = join(files.path, ".lock");
+  writeFileSync(lock, "");
+  assert.equal(await other.withLock(work), undefined);
+  utimesSync(lock, 0, 0);
+  assert.equal(await other.withLock(work), "done");
+  assert.equal(lstatSync(lock, { throwIfNoEntry: false }), undefined);
+});

@@ -2,7 +2,6 @@
 // protocol/credentials.ts. This is a bundle of its own, so other modules must not recognize its
 // errors with `instanceof`.
 
-import { createPublicKey, sign, X509Certificate } from "node:crypto";
 import {
   ClusterConnection,
   type ClusterSettings,
@@ -10,34 +9,25 @@ import {
 import { Failure } from "../../admin/failure.ts";
 import { utf8Text } from "../../base/bytes.ts";
 import { EtcdError, StatusCode } from "../../base/errors.ts";
-import {
-  type CredentialsMethod,
-  credentialsPath,
-  provenBytes,
-} from "../../protocol/credentials.ts";
+import { type CredentialsMethod, credentialsPath } from "../../protocol/credentials.ts";
 import { type Json, parseFields } from "../../server/enrollment/protocol.ts";
-import { newPrivateKey, privateKeyText } from "../../server/tls/issue.ts";
-import { type Credentials, endpointsIn } from "../../setup/credentialFiles.ts";
+import {
+  type Obtained,
+  obtainCredentials,
+  renewalTimeoutMs,
+} from "../../setup/credentials/renewal.ts";
 import { loadClusterSettings } from "../connection/clusterSettings.ts";
 import { parseGlobals } from "../globals.ts";
 import { StandardOutput } from "../output/standardOutput.ts";
 import { processIo } from "../processIo.ts";
 import { Provisioner } from "./provisioning.ts";
 
-/** The timeout is longer than a member needs to report that it has no quorum. */
-const commandTimeout = "15s";
 /** With these, another member may be able to serve the request. */
 const memberFaults: readonly StatusCode[] = [
   StatusCode.unavailable,
   StatusCode.unimplemented,
   StatusCode.deadlineExceeded,
 ];
-
-interface Obtained {
-  readonly credentials: Credentials;
-  readonly endpoints: string;
-  readonly response: Json;
-}
 
 export class RemoteCredentials {
   readonly #settings: ClusterSettings;
@@ -55,7 +45,7 @@ export class RemoteCredentials {
     flags: ReadonlyMap<string, string>,
     environment: NodeJS.ProcessEnv,
   ): Promise<RemoteCredentials> {
-    const variables = { ETCDCTL_COMMAND_TIMEOUT: commandTimeout, ...environment };
+    const variables = { ETCDCTL_COMMAND_TIMEOUT: `${renewalTimeoutMs}ms`, ...environment };
     const globals = parseGlobals(flags, variables, { isStrict: false });
     const io = processIo(new StandardOutput());
     const dataDir = flags.get("data-dir");
@@ -92,24 +82,13 @@ export class RemoteCredentials {
     }
   }
 
-  /** Creates a key, and sends only its public half. */
   async obtain(method: "Renew" | "Issue", fields: Json = {}): Promise<Obtained> {
     const { key: ownKey } = this.#settings.tls;
     if (typeof ownKey !== "string") throw new Failure("--cert and --key are required");
 
-    const key = newPrivateKey();
-    const publicKey = `${createPublicKey(key).export({ type: "spki", format: "pem" })}`;
-    const proof = sign("sha256", provenBytes(publicKey), ownKey).toString("base64");
-    const response = await this.call(method, { ...fields, publicKey, proof });
-
-    const cert = `${response.cert}`;
-    const ca = `${response.ca}`;
-    if (!new X509Certificate(cert).checkPrivateKey(key)) {
-      throw new Failure("the member sent a certificate for another key");
-    }
-
-    const endpoints = endpointsIn(response);
-    return { credentials: { ca, cert, key: privateKeyText(key) }, endpoints, response };
+    return await obtainCredentials(ownKey, (request) =>
+      this.call(method, { ...fields, ...request }),
+    );
   }
 
   close(): void {

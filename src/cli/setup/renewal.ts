@@ -1,22 +1,22 @@
 // `quorlet credentials renew`: replaces a client's certificate once, or whenever that is due.
 import { spawn } from "node:child_process";
-import { X509Certificate } from "node:crypto";
+import type { X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { errorCode } from "../../base/builtins.ts";
 import { StatusCode } from "../../base/errors.ts";
 import { StartError } from "../../base/startError.ts";
 import { formatUtc } from "../../base/time/pointInTime.ts";
-import {
-  expiresMsOf,
-  parseClientTerms,
-  serialOf,
-} from "../../server/enrollment/clientCertificate.ts";
-import { errorReason, textField } from "../../server/enrollment/protocol.ts";
+import { endpointsIn } from "../../client/credentialDirectory.ts";
+import { expiresMsOf, parseClientTerms } from "../../protocol/clientTerms.ts";
+import { serialOf } from "../../server/enrollment/clientCertificate.ts";
+import { errorReason } from "../../server/enrollment/protocol.ts";
 import { RepeatedWarning } from "../../server/logging/repeatedWarning.ts";
 import { readCertificates } from "../../server/tls/certificateFiles.ts";
 import { commonNameIn } from "../../server/tls/remoteCertificate.ts";
-import { CredentialFiles, endpointsIn } from "../../setup/credentialFiles.ts";
+import { CredentialFiles } from "../../setup/credentialFiles.ts";
+import { type Obtained, renewFiles } from "../../setup/credentials/renewal.ts";
+import { choosePollMs, findRemainingMs, retryMsMin } from "../../setup/credentials/schedule.ts";
 import { withoutHostMember } from "../connection/target.ts";
 import { usageError } from "../flags/serverSyntax.ts";
 import { parseProxyFlag } from "../globals.ts";
@@ -26,12 +26,6 @@ import { openRemote } from "./remoteAccess.ts";
 import type { RemoteCredentials } from "./remoteCredentials.ts";
 import type { SetupLine } from "./setupLine.ts";
 
-/**
- * Interval at which the daemon asks whether the CAs or members have changed, and retries after a
- * failure.
- */
-const pollMs = 10_000;
-const retryMsMin = 200;
 /** A command that hangs must not prevent the next renewal. */
 const commandMsMin = 10_000;
 const commandMsMax = 300_000;
@@ -39,9 +33,6 @@ const commandMsMax = 300_000;
 const busyMsMax = 600_000;
 /** After an error with one of these codes, repeating the request cannot help. */
 const finalCodes: readonly unknown[] = [StatusCode.permissionDenied, StatusCode.invalidArgument];
-
-/** Daemons that started or failed together must not keep asking together. */
-const withJitter = (ms: number): number => ms * (0.5 + Math.random() / 2);
 
 /** The files of a directory as they were at one moment, and a connection that uses them. */
 class LoadedCredentials {
@@ -84,32 +75,19 @@ class LoadedCredentials {
     const response = await (await this.#connect()).call("Authorities");
     await this.#saveEndpoints(endpointsIn(response));
 
-    const own = readCertificates(this.#files.file("ca"));
-    const isCurrent =
-      own.join("") === textField(response, "ca") &&
-      own.some(({ publicKey }) => this.certificate.verify(publicKey));
-    const dueMs = expiresMsOf(this.certificate) - parseClientTerms(this.certificate).lifetimeMs / 3;
-    return isCurrent ? Math.max(0, dueMs - Number(response.nowMs)) : 0;
+    return findRemainingMs(this.certificate, this.#files.read().ca, response);
   }
 
-  async renew(): Promise<void> {
-    // A certificate that is signed but not stored would suppress the warning for the one in use.
-    await this.#files.checkReplaceable();
-    const { credentials, endpoints } = await (await this.#connect()).obtain("Renew");
+  /** @returns false if another process is renewing the certificate, or has done so. */
+  async renew(): Promise<boolean> {
+    const obtain = async (): Promise<Obtained> => (await this.#connect()).obtain("Renew");
+    const renewed = await renewFiles(this.#files, this.certificate, obtain);
+    if (renewed === undefined) return false;
 
-    const renewed = new X509Certificate(credentials.cert);
-    const fromMs = Date.parse(renewed.validFrom);
-    const expiresMs = expiresMsOf(renewed);
-    if (Date.now() < fromMs || expiresMs <= Date.now()) {
-      throw new StartError(
-        `the new certificate would be valid only from ${formatUtc(fromMs)} to ${formatUtc(expiresMs)}: correct the clock of this host or of the member`,
-      );
-    }
-
-    await this.#files.replace(credentials);
-    await this.#saveEndpoints(endpoints);
+    await this.#saveEndpoints(renewed.endpoints);
     const name = commonNameIn(this.certificate);
-    printInfo(`Renewed the certificate of ${name} until ${formatUtc(expiresMs)}.`);
+    printInfo(`Renewed the certificate of ${name} until ${formatUtc(renewed.expiresMs)}.`);
+    return true;
   }
 
   close(): void {
@@ -178,24 +156,29 @@ export async function renewCredentials({
   const command = given.get("exec") ?? "";
 
   if (given.has("daemon") && settings.bool("daemon")) return keepRenewed(open, files, command);
-  const loaded = open();
-  await renewWhenServed(loaded).finally(() => loaded.close());
+  await renewWhenServed(open);
   await runCommand(command, commandMsMax);
 }
 
-async function renewWhenServed(loaded: LoadedCredentials): Promise<void> {
+async function renewWhenServed(open: () => LoadedCredentials): Promise<void> {
   const warning = new RepeatedWarning(printWarning);
   const endMs = performance.now() + busyMsMax;
 
   for (;;) {
+    const loaded = open();
+    let waitMs = retryMsMin;
     try {
-      return await loaded.renew();
+      if (await loaded.renew()) return;
+      if (performance.now() > endMs) throw new StartError("the directory stays locked");
     } catch (error) {
       const isBusy = errorCode(error) === StatusCode.resourceExhausted;
       if (!isBusy || performance.now() > endMs) throw error;
       warning.failed(`${errorReason(error)}; retrying`);
+      waitMs = choosePollMs();
+    } finally {
+      loaded.close();
     }
-    await sleep(withJitter(pollMs));
+    await sleep(waitMs);
   }
 }
 
@@ -225,14 +208,14 @@ async function keepRenewed(
     for (;;) {
       const { lifetimeMs, isRenewable } = parseClientTerms(loaded.certificate);
       if (!isRenewable) throw new StartError(`${files.file("cert")} is not renewable`);
-      let waitMs = withJitter(Math.min(pollMs, Math.max(retryMsMin, lifetimeMs / 30)));
+      let waitMs = choosePollMs(lifetimeMs);
 
       // A command that is still due needs no member.
       const isReloaded = await reloader.run(loaded.certificate);
       try {
         const remainingMs = await loaded.remainingMs();
         if (remainingMs > 0) {
-          waitMs = Math.min(remainingMs, isReloaded ? withJitter(pollMs) : waitMs);
+          waitMs = Math.min(remainingMs, isReloaded ? choosePollMs() : waitMs);
         } else {
           await loaded.renew();
           reopen();

@@ -1,8 +1,8 @@
 // `snapshot restore` into a directory that still has the keys of `init` or `join`.
 import { randomUUID } from "node:crypto";
 import { Failure } from "../../admin/failure.ts";
+import { isHttpsUrl } from "../../client/credentialDirectory.ts";
 import { unusableKeys } from "../../setup/actions.ts";
-import { isHttpsUrl } from "../../setup/joinToken.ts";
 import { LocalMember } from "../../setup/localMember.ts";
 
 interface MembershipFlags {

@@ -130,7 +130,7 @@ export async function runSetup(
     // Errors quote invalid values, and a token may have been passed in the wrong place.
     error.message = redactTokens(error.message);
     const isOwn = error instanceof EnrollmentError || error instanceof CertificateFileError;
-    const isExpected = isOwn || error.name === "Failure" || "code" in error;
+    const isExpected = isOwn || ["Failure", "StartError"].includes(error.name) || "code" in error;
     throw isExpected ? new StartError(error.message) : error;
   }
 }

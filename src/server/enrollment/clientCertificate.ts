@@ -7,20 +7,13 @@
 // A remotely issued certificate names the families of its issuers, so a revocation applies to
 // descendants without any record of them. Members also mark the listed descendants.
 import { createHash, type X509Certificate } from "node:crypto";
-import { backdateMs, yearMs } from "../tls/issue.ts";
+import { type ClientTerms, parseClientTerms } from "../../protocol/clientTerms.ts";
 import { commonNameIn } from "../tls/remoteCertificate.ts";
 
 /**
  * A name in the certificates that commands with --data-dir issue themselves, which are not listed.
  */
 export const localCommandHost = "local-command.invalid";
-
-export interface ClientTerms {
-  readonly lifetimeMs: number;
-  readonly isRenewable: boolean;
-  /** The families and `nameLabel`s of the certificates with which this one was obtained. */
-  readonly origins: readonly string[];
-}
 
 export const isClientName = (name: string): boolean => /^\P{Cc}{1,64}$/u.test(name);
 
@@ -31,24 +24,6 @@ export const familyOf = (serial: string): string => serial.slice(0, 20);
 /** A user's name in a form that is valid in a host name. */
 export const nameLabel = (name: string): string =>
   `user-${createHash("sha256").update(name).digest("hex").slice(0, 20)}`;
-
-export const issuedMsOf = ({ validFrom }: X509Certificate): number =>
-  Date.parse(validFrom) + backdateMs;
-
-export const expiresMsOf = ({ validTo }: X509Certificate): number => Date.parse(validTo);
-
-export function parseClientTerms(certificate: X509Certificate): ClientTerms {
-  const hosts = (certificate.subjectAltName ?? "")
-    .split(", ")
-    .map((one) => one.replace(/^DNS:/, ""));
-  const lifetimeMs = expiresMsOf(certificate) - issuedMsOf(certificate);
-
-  // Releases before 0.7.0 add no name. There, a lifetime below the default was meant to end access.
-  const isRenewable =
-    hosts.includes("renewable.invalid") || (!certificate.subjectAltName && lifetimeMs >= yearMs);
-  const origins = hosts.flatMap((host) => /^([\w-]+)\.origin\.invalid$/.exec(host)?.[1] ?? []);
-  return { lifetimeMs, isRenewable, origins };
-}
 
 /** Returns the alternative names from which `parseClientTerms` reads these terms. */
 export const hostsFor = ({

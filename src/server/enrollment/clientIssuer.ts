@@ -12,21 +12,17 @@ import {
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import type { Log } from "../../base/ports.ts";
 import type { MemberService } from "../../member/service.ts";
+import {
+  type ClientTerms,
+  expiresMsOf,
+  issuedMsOf,
+  parseClientTerms,
+} from "../../protocol/clientTerms.ts";
 import { provenBytes } from "../../protocol/credentials.ts";
 import type { CertificatePair } from "../tls/certificateFiles.ts";
 import { certify, yearMs } from "../tls/issue.ts";
 import { commonNameIn } from "../tls/remoteCertificate.ts";
-import {
-  type ClientTerms,
-  expiresMsOf,
-  familyOf,
-  hostsFor,
-  isClientName,
-  issuedMsOf,
-  originsFrom,
-  parseClientTerms,
-  serialOf,
-} from "./clientCertificate.ts";
+import { familyOf, hostsFor, isClientName, originsFrom, serialOf } from "./clientCertificate.ts";
 import type { PkiDirectory } from "./pkiDirectory.ts";
 import { EnrollmentError, type Json, Status, textField } from "./protocol.ts";
 import { issueTimeMs, type Rotation } from "./trustState.ts";

@@ -3,8 +3,9 @@
 //
 // A revocation wins over its absence. Rotations are ordered by generation, phase and a random ID.
 
+import type { ClientTerms } from "../../protocol/clientTerms.ts";
 import type { CertificatePair } from "../tls/certificateFiles.ts";
-import { type ClientTerms, familyOf } from "./clientCertificate.ts";
+import { familyOf } from "./clientCertificate.ts";
 import { fieldsOf } from "./protocol.ts";
 
 export const authorityNames = ["peer-ca", "client-ca"] as const;

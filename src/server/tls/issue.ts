@@ -3,7 +3,6 @@ import {
   createHash,
   createPrivateKey,
   createPublicKey,
-  generateKeyPairSync,
   type KeyObject,
   randomBytes,
   sign,
@@ -18,10 +17,10 @@ import type {
   Time,
 } from "@peculiar/asn1-x509";
 import { loadX509 } from "../../base/x509Library.ts";
+import { backdateMs } from "../../protocol/clientTerms.ts";
 import type { CertificatePair } from "./certificateFiles.ts";
+import { newPrivateKey, privateKeyText } from "./privateKey.ts";
 
-/** Certificates are backdated, so that hosts whose clocks are behind accept them. */
-export const backdateMs = 86_400_000;
 export const yearMs = 365 * 86_400_000;
 const organizationOid = "2.5.4.10";
 const commonNameOid = "2.5.4.3";
@@ -42,12 +41,6 @@ export interface CertificateRequest {
   readonly nowMs?: number;
   readonly validMs: number;
 }
-
-export const newPrivateKey = (): KeyObject =>
-  generateKeyPairSync("ec", { namedCurve: "P-256" }).privateKey;
-
-export const privateKeyText = (key: KeyObject): string =>
-  `${key.export({ type: "pkcs8", format: "pem" })}`;
 
 export function issueCertificate(request: CertificateRequest): CertificatePair {
   const privateKey = request.key === undefined ? newPrivateKey() : createPrivateKey(request.key);

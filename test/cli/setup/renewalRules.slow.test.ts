@@ -10,12 +10,9 @@ import { freePorts } from "../../../bench/harness/ports.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { RemoteCredentials } from "../../../src/cli/setup/remoteCredentials.ts";
 import { runSetup } from "../../../src/cli/setup/run.ts";
+import { parseClientTerms } from "../../../src/protocol/clientTerms.ts";
 import { provenBytes } from "../../../src/protocol/credentials.ts";
-import {
-  hostsFor,
-  parseClientTerms,
-  serialOf,
-} from "../../../src/server/enrollment/clientCertificate.ts";
+import { hostsFor, serialOf } from "../../../src/server/enrollment/clientCertificate.ts";
 import { originsMax } from "../../../src/server/enrollment/clientIssuer.ts";
 import { isTrustState } from "../../../src/server/enrollment/trustState.ts";
 import { issueCertificate, yearMs } from "../../../src/server/tls/issue.ts";

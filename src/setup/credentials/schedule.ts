@@ -1,0 +1,37 @@
+// Decides when a client's certificate is renewed, for the daemon and for the typed client.
+import { X509Certificate } from "node:crypto";
+import { expiresMsOf, parseClientTerms } from "../../protocol/clientTerms.ts";
+
+/** Interval at which a member is asked whether the CAs or members have changed. */
+const pollMs = 10_000;
+export const retryMsMin = 200;
+
+/**
+ * Processes that started or failed together must not keep asking together.
+ * @param lifetimeMs shortens the interval, so that ten attempts fit before the expiry.
+ */
+export function choosePollMs(lifetimeMs = Infinity): number {
+  return Math.min(pollMs, Math.max(retryMsMin, lifetimeMs / 30)) * (0.5 + Math.random() / 2);
+}
+
+/** A renewal is due when a third of the lifetime remains. */
+export const findDueMs = (certificate: X509Certificate): number =>
+  expiresMsOf(certificate) - parseClientTerms(certificate).lifetimeMs / 3;
+
+const certificatePattern = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
+
+/**
+ * @param ca the text of the directory's CA file.
+ * @param response that of the method Authorities.
+ * @returns the time until a renewal is due, by the member's clock; 0 if the CAs have changed.
+ */
+export function findRemainingMs(
+  certificate: X509Certificate,
+  ca: string,
+  response: Readonly<Record<string, unknown>>,
+): number {
+  const own = (ca.match(certificatePattern) ?? []).map((text) => new X509Certificate(text));
+  const isCurrent =
+    own.join("") === response.ca && own.some(({ publicKey }) => certificate.verify(publicKey));
+  return isCurrent ? Math.max(0, findDueMs(certificate) - Number(response.nowMs)) : 0;
+}

@@ -1,0 +1,143 @@
+// A client from connectFromDirectory renews its certificate, and follows the members.
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { X509Certificate } from "node:crypto";
+import { once } from "node:events";
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import fs from "node:fs/promises";
+import { join } from "node:path";
+import { after, test } from "node:test";
+import { promisify } from "node:util";
+import { build } from "esbuild";
+import { freePorts } from "../../bench/harness/ports.ts";
+import { tempDir } from "../../bench/harness/tempDir.ts";
+import { connectFromDirectory } from "../../src/client.ts";
+import { hostsFor, serialOf } from "../../src/server/enrollment/clientCertificate.ts";
+import { issueCertificate } from "../../src/server/tls/issue.ts";
+import { CredentialFiles } from "../../src/setup/credentialFiles.ts";
+import { LocalMember } from "../../src/setup/localMember.ts";
+import { projectRoot } from "../support/paths.ts";
+import { ready, SetupHost, succeeds } from "../support/servers/setupHost.ts";
+import { retryTransient } from "../support/turns.ts";
+
+const minuteMs = 60_000;
+const host = new SetupHost();
+after(() => host.kill());
+
+const [port, peerPort, unusedPort] = await freePorts(3);
+const init = `init --advertise 127.0.0.1 --client-port ${port} --peer-port ${peerPort}`;
+const member = await ready(host.quorlet(init.split(" ")));
+const { pki } = new LocalMember(host.dataDir);
+const members = `https://127.0.0.1:${port}`;
+const outdated = `${members},https://127.0.0.1:${unusedPort}`;
+
+/** The certificate has a lifetime of an hour, so its renewal is due after 40 minutes. */
+async function issue(ageMinutes: number, isRenewable = true): Promise<CredentialFiles> {
+  const files = new CredentialFiles(tempDir());
+  const pair = issueCertificate({
+    commonName: "app",
+    purposes: ["clientAuth"],
+    hosts: hostsFor({ isRenewable, origins: [] }),
+    issuer: pki.read("client-ca"),
+    nowMs: Date.now() - ageMinutes * minuteMs,
+    validMs: 60 * minuteMs,
+  });
+  await files.write({ ...pair, ca: pki.clientBundle(undefined) });
+  await files.saveEndpoints(members);
+  return files;
+}
+
+/** This program is bundled, runs without node_modules, and never closes its client. */
+const script = join(tempDir(), "script.cjs");
+const contents = `
+  import { connectFromDirectory } from "quorlet/client";
+  connectFromDirectory(process.argv[2]).put("key", "value");`;
+const stdin = { contents, resolveDir: projectRoot };
+await build({ stdin, bundle: true, platform: "node", logLevel: "error", outfile: script });
+
+async function runScript({ path }: CredentialFiles): Promise<void> {
+  const { stderr } = await promisify(execFile)(process.execPath, [script, path]);
+  assert.equal(stderr, "");
+}
+
+const untilRenewed = (files: CredentialFiles, cert: string): Promise<void> =>
+  retryTransient(() => assert.notEqual(files.read().cert, cert), "the renewal");
+
+test("the clients that share a directory renew its certificate once", async () => {
+  const files = await issue(41);
+  const { cert } = files.read();
+  const clients = [1, 2, 3].map(() => connectFromDirectory(files.path));
+  using stack = new DisposableStack();
+  for (const client of clients) stack.use(client);
+
+  await untilRenewed(files, cert);
+  await Promise.all(clients.map((client) => client.put("key", "value")));
+
+  const renewed = serialOf(new X509Certificate(files.read().cert));
+  await retryTransient(() => assert.ok(member.output.includes(renewed)), "the log");
+  assert.equal(member.output.match(/renewed client certificate/g)?.length, 1);
+});
+
+test("a short script renews its certificate, and ends", async () => {
+  const files = await issue(41);
+  const { cert } = files.read();
+
+  // On a busy machine, a run can end before the member has responded.
+  await retryTransient(async () => {
+    await runScript(files);
+    assert.notEqual(files.read().cert, cert);
+  }, "the renewal");
+
+  assert.equal(existsSync(join(files.path, ".lock")), false);
+});
+
+test("a certificate that is not due or not renewable stays, without a warning", async () => {
+  for (const files of [await issue(39), await issue(50, false)]) {
+    const before = files.read();
+    await runScript(files);
+    assert.deepEqual(files.read(), before);
+  }
+});
+
+test("the endpoints follow the members only if Quorlet wrote them", async () => {
+  const generated = await issue(0);
+  await generated.saveEndpoints(outdated);
+  using _client = connectFromDirectory(generated.path);
+  await retryTransient(() => assert.equal(generated.endpoints, members), "the endpoints");
+
+  for (const hasRecord of [true, false]) {
+    const edited = await issue(41);
+    const file = join(edited.path, "endpoints");
+    writeFileSync(file, outdated);
+    if (!hasRecord) rmSync(join(edited.path, ".members"));
+
+    await runScript(edited);
+    assert.equal(readFileSync(file, "utf8"), outdated);
+  }
+});
+
+test("a renewal that fails causes a warning, and no call fails", async (t) => {
+  const files = await issue(46);
+  // Permissions would not stop root.
+  t.mock.method(fs, "writeFile", () => Promise.reject(new Error("EROFS")));
+  const warned = once(process, "warning");
+  using client = connectFromDirectory(files.path);
+
+  const [warning] = await warned;
+  assert.equal(warning.code, "QUORLET_RENEWAL_FAILED");
+  assert.match(warning.message, /expires at \d{4}-.*must be writable for a renewal: EROFS/);
+  await client.put("key", "value");
+});
+
+test("a client renews its certificate after a rotation of the CAs", async () => {
+  const files = new CredentialFiles(tempDir());
+  await succeeds(host.quorlet(["credentials", "app", "--out", files.path]));
+  const { cert } = files.read();
+  await succeeds(host.quorlet(["ca", "rotate", "--overlap", "1h"]));
+
+  using client = connectFromDirectory(files.path);
+  await untilRenewed(files, cert);
+  await succeeds(host.quorlet(["ca", "finish"]));
+
+  await client.put("key", "value", { retryForMs: 60_000, repeatable: true });
+});
