@@ -1,5 +1,6 @@
 // Stores and reads the CAs and revocations of a cluster. Their encoding is the caller's concern.
 import { randomUUID } from "node:crypto";
+import { copyBytes } from "../base/bytes.ts";
 import { type Archive, readObject } from "./archive.ts";
 import {
   BackupFileError,
@@ -112,7 +113,7 @@ export class BundleWriter {
     const name = bundleName(period.number, randomUUID());
     const header = { backupId: archive.manifest.backupId, name };
     await archive.destination.create(name, encodeFile(header, [Buffer.from(bytes)]));
-    this.#stored = { name, bytes };
+    this.#stored = { name, bytes: copyBytes(bytes) };
     this.#snapshotName = snapshotName;
     return [...(period.bundles ?? []), name].slice(-bundlesKept);
   }

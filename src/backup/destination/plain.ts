@@ -1,10 +1,10 @@
 // A destination without a key, which recognizes encrypted objects.
 import { type Destination, DestinationError } from "./destination.ts";
 
-const ageHead = Buffer.from("age-encryption.org/v1\n");
+const ageHead = "age-encryption.org/v1\n";
 
 export const isEncrypted = (head: Buffer): boolean =>
-  head.subarray(0, ageHead.length).equals(ageHead);
+  head.toString("latin1", 0, ageHead.length) === ageHead;
 
 /** Passes the first bytes of an object to `check` before it yields any. */
 export async function* withHead(
