@@ -1,11 +1,4 @@
-// Decides whether a backup is far behind its cluster, and lets `doctor` find that out.
-import { emptyBytes } from "../base/bytes.ts";
-import type { Channel, ClientStream } from "../client/connection/channel.ts";
-import { laggingBackupWatchId } from "../protocol/backupWatch.ts";
-import { Malformed } from "../protocol/proto/reader.ts";
-import { WatchFilter } from "../protocol/proto/watch.ts";
-import { decodeWatchHead, encodeWatchRequest } from "../protocol/proto/watchCodec.ts";
-import { Writer } from "../protocol/proto/writer.ts";
+// Decides whether a backup is far behind its cluster.
 import { BackupError, endTimeOf, type Manifest, type Period, writerOf } from "./format.ts";
 import { isSameHistory } from "./periods.ts";
 import { manifestDelayMs } from "./restorePoint.ts";
@@ -52,52 +45,3 @@ export function requireCurrent(manifest: Manifest, head: Head): void {
 
 const identityText = ({ clusterId, historyId }: Pick<Period, "clusterId" | "historyId">): string =>
   historyId ? `cluster ${clusterId} with history ID ${historyId}` : `cluster ${clusterId}`;
-
-/** Keeps a watcher with a reserved ID open while the backup is far behind. It selects no events. */
-export class LagSignal {
-  readonly #channel: Channel;
-  #stream: ClientStream | undefined;
-
-  constructor(channel: Channel) {
-    this.#channel = channel;
-  }
-
-  /** A watch that has ended is opened again by the next call. */
-  update(isBehind: boolean): void {
-    if (!isBehind) this.close();
-    else this.#stream ??= this.#open();
-  }
-
-  close(): void {
-    this.#stream?.cancel();
-    this.#stream = undefined;
-  }
-
-  #open(): ClientStream {
-    const onEnd = (): void => {
-      if (this.#stream === stream) this.close();
-    };
-    const onMessage = (message: Uint8Array): void => {
-      const response = decodeWatchHead(message);
-      if (response instanceof Malformed || response.canceled) onEnd();
-    };
-    const stream: ClientStream = this.#channel.stream(
-      "/etcdserverpb.Watch/Watch",
-      { onMessage, onEnd },
-      { followsLeader: true },
-    );
-
-    const create = {
-      key: Uint8Array.of(0),
-      rangeEnd: emptyBytes,
-      startRevision: 0,
-      progressNotify: false,
-      filters: [WatchFilter.noPut, WatchFilter.noDelete],
-      prevKv: false,
-      watchId: laggingBackupWatchId,
-      fragment: false,
-    };
-    stream.send(encodeWatchRequest(new Writer(), { kind: "create", create }));
-    return stream;
-  }
-}

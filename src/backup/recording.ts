@@ -2,6 +2,7 @@
 import { once, setMaxListeners } from "node:events";
 import { EtcdError } from "../base/errors.ts";
 import { Backoff } from "../client/connection/retry.ts";
+import { laggingBackupWatchId } from "../protocol/backupWatch.ts";
 import { listPeriodFiles } from "./archive.ts";
 import type { ArchiveWriter, PeriodsChange } from "./archiveWriter.ts";
 import { type BundleSource, BundleWriter } from "./bundles.ts";
@@ -17,7 +18,8 @@ import {
   snapshotName,
 } from "./format.ts";
 import { findReleases, withoutHolds } from "./holds.ts";
-import { LagSignal, lagMsMax } from "./lag.ts";
+import { lagMsMax } from "./lag.ts";
+import { Presence } from "./presence.ts";
 import { type Retention, retainedPeriods, unneededFiles } from "./retention.ts";
 import {
   downloadSnapshot,
@@ -28,6 +30,7 @@ import {
 } from "./snapshots.ts";
 import type { Head, Source } from "./source.ts";
 import type { Timeline } from "./timeline.ts";
+import { WatchSignal } from "./watchSignal.ts";
 
 /** How long a flush waits for the watch to reach the cluster's revision. */
 const catchUpTimeoutMs = 1_000;
@@ -83,7 +86,7 @@ export class Recording {
   readonly #runtime: Runtime;
   readonly #buffer: ChangeBuffer;
   readonly #follower: Follower;
-  readonly #lagSignal: LagSignal;
+  readonly #lagSignal: WatchSignal;
 
   /** Ends all loops. */
   readonly #stop = new AbortController();
@@ -117,7 +120,7 @@ export class Recording {
         throw error;
       });
     this.#buffer = new ChangeBuffer({ leaseTtl }, writer.period.end);
-    this.#lagSignal = new LagSignal(source.channel);
+    this.#lagSignal = new WatchSignal(source.channel, laggingBackupWatchId);
     this.#follower = new Follower({
       source,
       buffer: this.#buffer,
@@ -283,6 +286,7 @@ export class Recording {
     const { signal } = this.#stop;
     const writer = this.#writer;
     const bundles = typeof bundleSource === "function" && new BundleWriter(bundleSource);
+    const presence = new Presence(this.#options.source);
     let inventoryDueMs = 0;
     let releasesDueMs = 0;
     let snapshotAllowedMs = 0;
@@ -323,8 +327,10 @@ export class Recording {
       if (bundles && !(await this.#attempt(() => this.#updateBundle(bundles)))) {
         this.#bundleFailedMs = Math.min(this.#bundleFailedMs, this.#options.timeline.nowMs());
       }
+      const { snapshots, historyId } = writer.period;
+      if (snapshots.length > 0) await presence.update(historyId, signal);
 
-      const isUrgent = !isDone || inventoryDueMs === 0 || writer.period.snapshots.length === 0;
+      const isUrgent = !isDone || inventoryDueMs === 0 || snapshots.length === 0;
       await this.#runtime.pause(
         Math.min(settings.flushIntervalMs, isUrgent ? 1_000 : Infinity),
         signal,

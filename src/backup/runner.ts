@@ -11,6 +11,7 @@ import {
 import type { Log } from "../base/ports.ts";
 import type { Channel } from "../client/connection/channel.ts";
 import { Backoff } from "../client/connection/retry.ts";
+import { backupWatchId } from "../protocol/backupWatch.ts";
 import type { Archive } from "./archive.ts";
 import { ArchiveWriter, Superseded } from "./archiveWriter.ts";
 import { type BundleSource, findPeriodWithCas } from "./bundles.ts";
@@ -39,6 +40,7 @@ import { type Head, Source } from "./source.ts";
 import { Standby, type Takeover } from "./standby.ts";
 import { Timeline } from "./timeline.ts";
 import { stepText, WallClock } from "./wallClock.ts";
+import { WatchSignal } from "./watchSignal.ts";
 
 /** The same failure is logged at most once in this time. */
 const repeatedFailureIntervalMs = 60_000;
@@ -96,6 +98,8 @@ export class BackupRunner {
   readonly #source: Source;
   readonly #runtime: Runtime;
   readonly #startMs: number;
+  /** Keeps `doctor` from reporting a missing backup until this process has taken over. */
+  readonly #standbySignal: WatchSignal;
   /** The uptime before which each message is not logged again. */
   readonly #quietUntilMs = new Map<string, number>();
 
@@ -118,6 +122,7 @@ export class BackupRunner {
     this.#options = options;
     this.#runtime = options.runtime ?? systemRuntime();
     this.#startMs = this.#runtime.uptimeMs();
+    this.#standbySignal = new WatchSignal(options.channel, backupWatchId);
     this.#timeline = new Timeline(this.#runtime);
     this.#source = new Source(options.channel, this.#runtime, () => this.#timeline.nowMs());
   }
@@ -178,6 +183,7 @@ export class BackupRunner {
         standby = undefined;
         if (takeover !== undefined) await this.#record(takeover, signal);
       } catch (error) {
+        this.#standbySignal.close();
         if (error instanceof Superseded) this.#onWait(undefined);
         else if (!signal.aborted) this.#onError(error);
         // The last changes could not be stored.
@@ -185,6 +191,7 @@ export class BackupRunner {
         await this.#runtime.pause(backoff.failed(), signal);
       }
     }
+    this.#standbySignal.close();
   }
 
   #createStandby(): Standby {
@@ -235,6 +242,7 @@ export class BackupRunner {
     if (!this.#hasLoggedWait) log.info("another process writes to this destination; standing by");
     this.#hasLoggedWait = true;
     this.#state = "standby";
+    this.#standbySignal.update(conflict === undefined);
 
     if (conflict === undefined || !this.#isDue("conflict", repeatedFailureIntervalMs)) return;
     this.#failures++;
@@ -317,6 +325,7 @@ export class BackupRunner {
   #onFlushed({ manifest }: ArchiveWriter, confirmedMs: number): void {
     const { log, destination } = this.#options;
     this.#state = "active";
+    this.#standbySignal.close();
     this.#manifest = manifest;
     this.#onConfirmed(confirmedMs);
 

@@ -18,6 +18,7 @@ import { openArchive } from "../../src/backup/archive.ts";
 import type { Chunks, Destination } from "../../src/backup/destination/destination.ts";
 import { openDestination } from "../../src/backup/destination/open.ts";
 import { encodeFile, manifestName, segmentName } from "../../src/backup/format.ts";
+import type { Channel } from "../../src/client/connection/channel.ts";
 import { Cluster, connect } from "../../src/quorlet.ts";
 import { ownCtl } from "../cli/testEnvironment.ts";
 import { startMutualTls } from "../support/servers/mutualTls.ts";
@@ -143,6 +144,31 @@ describe("continuous backup", { concurrency: 3 }, () => {
     isReadOnly = false;
     await doctorReports(/A backup is following the cluster;/);
     assert.equal((await backup.command("verify", cluster)).code, 0);
+  });
+
+  test("doctor reports a backup that has disappeared, unless a process stands by", async () => {
+    await using cluster = await Cluster.start({ members: 1 });
+    const client = cluster.client();
+    const backup = new TestBackup();
+    const doctor = async (): Promise<string> =>
+      (await quorlet("doctor", `--endpoints=${cluster.endpoints}`)).stdout;
+
+    let connection: Channel | undefined;
+    const channel = (real: Channel): Channel => {
+      connection = real;
+      return real;
+    };
+    const settings = { idleIntervalMs: 3_600_000 };
+    await using _ = await startRunner(backup, cluster.endpoints, { channel, settings });
+    await retryTransient(async () => assert.equal((await client.leases()).length, 1), "the lease");
+    await using standby = await startRunner(backup, cluster.endpoints);
+    await standby.logged(/standing by/);
+
+    connection?.close();
+    assert.match(await doctor(), /A backup is following the cluster;/);
+
+    await standby.stop();
+    assert.match(await doctor(), /^Problem: No backup is following the cluster, although/m);
   });
 
   test("a lease granted after the snapshot keeps its TTL, and its keys expire after a restore", async () => {

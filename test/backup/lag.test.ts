@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { openArchive } from "../../src/backup/archive.ts";
 import { requireCurrent } from "../../src/backup/lag.ts";
 import { Source } from "../../src/backup/source.ts";
+import { errLeaseExists, errNoSpace } from "../../src/base/errors.ts";
 import { reset, start } from "./recordingSupport.ts";
 import { SteppedBackup } from "./steppedBackup.ts";
 
@@ -89,4 +90,18 @@ test("a first snapshot that takes long is no lag", async () => {
     await compare(backup);
   }
   assert.equal(await backup.outline(), "..6");
+});
+
+test("a backup keeps a lease for doctor, and works without it", async () => {
+  const backup = new SteppedBackup();
+  const { cluster } = backup;
+  cluster.grantError = errNoSpace;
+  await backup.start();
+  await backup.record("b=1", "c=1");
+  assert.equal(await backup.outline(), "2..4");
+  assert.doesNotMatch(backup.log, /failed/);
+
+  cluster.grantError = errLeaseExists;
+  await backup.pass(130);
+  assert.deepEqual(cluster.leaseRequests, ["grant", "grant", "renewal"]);
 });

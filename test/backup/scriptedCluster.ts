@@ -54,6 +54,8 @@ export class ScriptedCluster implements Channel {
   snapshotSender = (): ScriptedCluster => this;
   /** The open watches with which a backup reports that it is far behind. */
   readonly lagSignals = new Set<StreamReader>();
+  readonly leaseRequests: string[] = [];
+  grantError: EtcdError | undefined;
   readonly #watches = new Set<StreamReader>();
 
   constructor(...history: string[]) {
@@ -115,6 +117,11 @@ export class ScriptedCluster implements Channel {
       };
       return historyIdResponse.encode(new Writer(), header, this);
     }
+    if (path.endsWith("/LeaseGrant")) {
+      this.leaseRequests.push("grant");
+      if (this.grantError) throw this.grantError;
+      return encode("etcdserverpb.LeaseGrantResponse", {});
+    }
     if (path.endsWith("/RoleList")) return encode("etcdserverpb.AuthRoleListResponse", {});
     if (path.endsWith("/AuthStatus")) {
       return encode("etcdserverpb.AuthStatusResponse", { authRevision: this.authRevision });
@@ -139,6 +146,7 @@ export class ScriptedCluster implements Channel {
         queueMicrotask(() => {
           if (signal?.aborted) abort();
           else if (path.endsWith("/Watch")) this.#watch(message, reader);
+          else if (path.endsWith("/LeaseKeepAlive")) this.#renewLease(reader);
           else this.#sendSnapshot(reader);
         }),
       cancel: () => {
@@ -175,6 +183,7 @@ export class ScriptedCluster implements Channel {
       this.lagSignals.add(reader);
       return;
     }
+    if (request.create.filters.length > 0) return;
 
     const { key, rangeEnd, filters, startRevision, fragment } = request.create;
     assert.deepEqual([[...key], [...rangeEnd], [...filters]], [[0], [0], []]);
@@ -186,6 +195,11 @@ export class ScriptedCluster implements Channel {
     } else if (!this.isSilent) {
       this.sendFrom(startRevision);
     }
+  }
+
+  #renewLease(reader: StreamReader): void {
+    this.leaseRequests.push("renewal");
+    reader.onMessage(encode("etcdserverpb.LeaseKeepAliveResponse", {}));
   }
 
   #sendSnapshot(reader: StreamReader): void {

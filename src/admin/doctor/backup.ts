@@ -1,5 +1,15 @@
-// Finds out whether `backup run` is watching any member, and whether it keeps up.
+// Finds out whether `backup run` is watching any member, whether it keeps up, and whether it
+// has disappeared.
+import { setTimeout as delay } from "node:timers/promises";
 import { utf8Bytes, utf8Text } from "../../base/bytes.ts";
+import { leaseIdText } from "../../base/text/leaseIdText.ts";
+import { backupLeaseId } from "../../protocol/backupWatch.ts";
+import {
+  decodeLeaseTimeToLiveResponse,
+  encodeLeaseTimeToLiveRequest,
+} from "../../protocol/proto/leaseCodec.ts";
+import { Malformed } from "../../protocol/proto/reader.ts";
+import { Writer } from "../../protocol/proto/writer.ts";
 import { inspectPath, type WatcherList } from "../../server/inspect/protocol.ts";
 import type { ClusterConnection } from "../connection/clusterConnection.ts";
 import { Failure } from "../failure.ts";
@@ -8,6 +18,9 @@ import { isDrill } from "./diagnosis.ts";
 import type { Inquiry } from "./inquiry.ts";
 import type { MemberState, Members } from "./memberState.ts";
 import { see } from "./runbooks.ts";
+
+/** A backup needs this long to watch a member again that has just restarted. */
+const reconnectionMs = 2_000;
 
 const listWatchers = async (member: ClusterConnection): Promise<WatcherList> =>
   JSON.parse(utf8Text(await member.call(inspectPath("Watchers"), utf8Bytes("{}"))));
@@ -26,15 +39,52 @@ const behindProblem: Problem = {
 export async function examineBackups(inquiry: Inquiry, members: Members): Promise<BackupFindings> {
   if (isDrill(members)) return { problems: [], notes: [] };
 
+  let lists = await fetchLists(inquiry, members);
+  const missing = isAbsent(lists) ? await findFormerBackup(inquiry, members) : undefined;
+  if (missing !== undefined) {
+    await delay(Math.min(reconnectionMs, inquiry.pageTimeoutMs / 2));
+    lists = await fetchLists(inquiry, members);
+    if (isAbsent(lists)) return { problems: [missing], notes: [] };
+  }
+
+  if (lists.some((list) => list?.isBackupBehind)) return { problems: [behindProblem], notes: [] };
+  return { problems: [], notes: backupNotes(lists.map((list) => list?.hasBackup)) };
+}
+
+/** The list of a member that has not responded is undefined. */
+type Lists = readonly (WatcherList | undefined)[];
+
+const isAbsent = (lists: Lists): boolean => lists.every((list) => list?.hasBackup === false);
+
+function fetchLists(inquiry: Inquiry, members: Members): Promise<Lists> {
   const fetchList = async ({ status }: MemberState): Promise<WatcherList | undefined> => {
     if (status?.url === undefined) return undefined;
     const list = await inquiry.at(status.url, listWatchers, { isLast: true });
     return list instanceof Failure ? undefined : list;
   };
-  const lists = await Promise.all(members.filter((one) => !one.isArbiter).map(fetchList));
+  return Promise.all(members.filter((one) => !one.isArbiter).map(fetchList));
+}
 
-  if (lists.some((list) => list?.isBackupBehind)) return { problems: [behindProblem], notes: [] };
-  return { problems: [], notes: backupNotes(lists.map((list) => list?.hasBackup)) };
+async function findFormerBackup(inquiry: Inquiry, members: Members): Promise<Problem | undefined> {
+  const { url, historyId } = members.find((one) => one.id === one.status?.leader)?.status ?? {};
+  if (url === undefined || !historyId) return undefined;
+
+  const id = backupLeaseId(historyId);
+  const request = encodeLeaseTimeToLiveRequest(new Writer(), { id, keys: false });
+  const read = (member: ClusterConnection): Promise<Uint8Array> =>
+    member.call("/etcdserverpb.Lease/LeaseTimeToLive", request);
+  const response = await inquiry.at(url, read, { isLast: true });
+  if (response instanceof Failure) {
+    inquiry.skipped.push({ checks: "whether a backup has disappeared", reason: response.message });
+    return undefined;
+  }
+
+  const lease = decodeLeaseTimeToLiveResponse(response);
+  if (lease instanceof Malformed || lease.grantedTtlSec <= 0) return undefined;
+  return {
+    problem: "No backup is following the cluster, although one did within the last seven days.",
+    remedy: `Start backup run again, on another host if its own was replaced. If you have ended it on purpose, run quorlet lease revoke ${leaseIdText(id)}. ${see("backupLag")}`,
+  };
 }
 
 /** @param found whether each member has a backup, or undefined if that is unknown. */

@@ -125,7 +125,21 @@ test("a production cluster gives an application access with one command", async 
     const backup = host.quorlet(["backup", "run", "--to", join(folder, "backup")]);
     await reports(/A backup is following/);
 
+    const run = async (line: string): Promise<string> =>
+      (await ownCtl({ tool: "quorlet", args: [...line.split(" "), "--data-dir", host.dataDir] }))
+        .stdout;
+    await retryTransient(
+      async () => assert.match(await run("lease list"), /^4241434b/m),
+      "the lease",
+    );
     await backup.stop();
+
+    const dismissal = await retryTransient(async () => {
+      const report = await run("doctor");
+      assert.match(report, /^Problem: No backup is following the cluster, although/m);
+      return /lease\s+revoke\s+\w+/.exec(report)?.[0] ?? assert.fail(report);
+    }, "the problem");
+    await run(dismissal.replace(/\s+/g, " "));
     await reports(/No backup is following/);
   });
 
