@@ -156,8 +156,8 @@ export class LeaseTerm implements LeaseSink {
   }
 
   /**
-   * Call it before `tick`. Renewals wait while applying is paused, so expiry is delayed until they
-   * have been handled.
+   * Call it before `tick`. Some renewals wait while applying is paused, so expiry is delayed until
+   * they have been handled.
    */
   setPaused(isPaused: boolean): void {
     this.#pausedTicks = isPaused ? this.#pausedTicks + 1 : 0;

@@ -22,12 +22,14 @@ import {
   errTimeout,
   errTooManyRequests,
 } from "../../base/errors.ts";
+import type { Entry } from "../../raft/types.ts";
 import type { Lessor } from "../../state/lease/lessor.ts";
 import type { Admission } from "../admission.ts";
 import type { MemberContext } from "../context.ts";
 import { requestTicksMax } from "../events.ts";
 import { sendMessage } from "../peer/messageFrame.ts";
 import type { PeerMessage } from "../peer/messages.ts";
+import type { RoundCompletion } from "../reads/reads.ts";
 import { LeaderProof } from "./leaderProof.ts";
 import { LeaseForwards } from "./leaseForwards.ts";
 import { computeGraceMs, computeLeaseTtlSecMin } from "./leaseProposals.ts";
@@ -49,6 +51,7 @@ import {
   type TimeToLiveCompletion,
 } from "./leaseRequests.ts";
 import { LeaseTerm } from "./leaseTerm.ts";
+import { PendingRevocations } from "./pendingRevocations.ts";
 
 /** A query is forwarded again if the leader has not replied for this long. */
 const retryMs = 500;
@@ -64,6 +67,9 @@ export class Leases implements LeaseRequests {
 
   #leaderTermState: LeaseTerm | undefined;
   readonly #proof: LeaderProof;
+  /** The commit index at the time of the proof. */
+  #provenIndex = 0;
+  readonly #revocations = new PendingRevocations();
 
   /** Queries for the next turn. */
   #queuedQueries: LeaseQuery[] = [];
@@ -199,6 +205,12 @@ export class Leases implements LeaseRequests {
     this.#forwards.flush();
   }
 
+  /** Call it with the entries that are added to the log. */
+  onAppended(entries: readonly Entry[]): void {
+    if (this.#context.raft.role !== "leader") return;
+    for (const entry of entries) this.#revocations.add(entry);
+  }
+
   /** Repeats the forwarded queries, since the route to the leader has changed. */
   onLinkChange(): void {
     if (this.#leader === this.#context.raft.leader) this.#forwards.repeat(this.#leader);
@@ -220,6 +232,7 @@ export class Leases implements LeaseRequests {
     const waitingCount =
       this.#queuedQueries.length + this.#waitingRenewals.length + this.#forwards.count;
     assert(this.#count >= waitingCount, "every waiting lease query is counted");
+    this.#revocations.removeApplied(this.#context.state.current.applied);
 
     const leadership = this.#refreshLeadership();
     leadership?.setPaused(this.#context.state.isPaused);
@@ -303,7 +316,7 @@ export class Leases implements LeaseRequests {
    */
   #renewImmediately(id: LeaseId): number | undefined {
     const leadership = this.#refreshLeadership();
-    if (leadership === undefined || !this.#proof.holds(leadership.term)) return undefined;
+    if (leadership === undefined || !this.#isProven(leadership, id)) return undefined;
 
     const ttlSec = this.#renewAsLeader(leadership, id);
     // An unknown lease is reported only after a new round. Otherwise:
@@ -311,6 +324,13 @@ export class Leases implements LeaseRequests {
     //    paused.
     // 2. The client renews the lease, and the leader reports that it does not exist.
     return ttlSec === "wait" || ttlSec === 0 ? undefined : ttlSec;
+  }
+
+  /** Whether this member still led, and the lease was not revoked, at the start of the proof. */
+  #isProven({ term }: LeaseTerm, id: LeaseId): boolean {
+    const { applied } = this.#context.state.current;
+    const mayBeRevoked = applied < this.#provenIndex && this.#revocations.has(id, applied);
+    return this.#proof.holds(term) && !mayBeRevoked;
   }
 
   /** Renews the lease, and counts a successful renewal for the metrics. */
@@ -357,37 +377,58 @@ export class Leases implements LeaseRequests {
     };
   }
 
-  /** Starts one round for all queries since the last turn, which also renews the proof. */
+  /**
+   * Starts one round for all queries since the last turn, which also renews the proof. Neither the
+   * proof nor the usual renewal waits until the round's index is applied: with a slow disk, that
+   * takes longer than a proof is valid.
+   */
   #confirm(): void {
     const { clock } = this.#context.ports;
-    const queries = this.#queuedQueries;
+    let queries = this.#queuedQueries;
     const term = this.#leaderTerm;
     const beganMs = clock.nowMs();
     this.#queuedQueries = [];
 
-    this.#proof.onRoundStarted();
-    this.#admission.readIndex({
-      onReady: () => {
+    const round: RoundCompletion = {
+      onConfirmed: (index) => {
         this.#proof.onRoundEnded();
         const leadership = this.#refreshLeadership();
-        if (leadership?.term === term) this.#proof.onConfirmed(leadership.term, beganMs);
-        for (const query of queries) this.#onConfirmed(query, term);
+        if (leadership?.term !== term) return;
+        this.#proof.onConfirmed(leadership.term, beganMs);
+        this.#provenIndex = index;
+        queries = this.#renewBeforeApplying(queries);
+      },
+      onReady: () => {
+        for (const query of queries) this.#onRoundApplied(query, term);
       },
       onRejected: (error) => {
         this.#proof.onRoundEnded();
         for (const query of queries) this.#reject(query, error);
       },
-    });
+    };
+    this.#proof.onRoundStarted();
+    this.#admission.readIndex(round);
   }
 
-  #onConfirmed(query: LeaseQuery, term: number): void {
+  /** @returns the queries that have to wait. */
+  #renewBeforeApplying(queries: readonly LeaseQuery[]): LeaseQuery[] {
+    const waiting: LeaseQuery[] = [];
+    for (const query of queries) {
+      const ttlSec = isRenewal(query) ? this.#renewImmediately(query.id) : undefined;
+      if (ttlSec === undefined) waiting.push(query);
+      else this.#respond(query, { ttlSec, grantedTtlSec: ttlSec });
+    }
+    return waiting;
+  }
+
+  #onRoundApplied(query: LeaseQuery, term: number): void {
     const leadership = this.#refreshLeadership();
     if (leadership === undefined || leadership.term !== term) {
       this.#onLeadershipLost(query);
     } else if (!isRenewal(query)) {
       this.#respond(query, leadership.timeToLive(query.id));
-    } else if (!this.#proof.holds(leadership.term)) {
-      // The proof expired during the round, so another member may have been elected.
+    } else if (!this.#isProven(leadership, query.id)) {
+      // Another member may have been elected during the round, or the lease may be revoked.
       this.#requeue(query);
     } else {
       this.#renew(leadership, query);

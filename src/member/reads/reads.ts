@@ -51,8 +51,14 @@ const incarnationsMax = 2 ** 20;
 type StepBudget = Pick<Scheduler, "hasTime" | "isShort">;
 const noBudget: StepBudget = { hasTime: () => false, isShort: false };
 
+/** A read of the member itself, which may need only the result of the quorum round. */
+export interface RoundCompletion extends ReadCompletion {
+  /** Called when the round has succeeded. `onReady` follows once `index` is applied. */
+  onConfirmed?(index: LogIndex): void;
+}
+
 interface Round {
-  readonly completions: readonly ReadCompletion[];
+  readonly completions: readonly RoundCompletion[];
   readonly createdTick: number;
   requestedTick: number;
   linkRepeats: number;
@@ -200,6 +206,7 @@ export class Reads {
     const { completions, createdTick } = round;
     if (state.index <= applied) this.#makeDue(completions);
     else this.#confirmed.push({ index: state.index, createdTick, completions });
+    for (const completion of completions) completion.onConfirmed?.(state.index);
   }
 
   /**

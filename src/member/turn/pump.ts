@@ -20,6 +20,8 @@ interface Unsaved {
 }
 
 export interface PumpHooks {
+  /** Receives the entries that are added to the log, which may never be committed. */
+  onAppended(entries: readonly Entry[]): void;
   /** Receives committed entries in order, each exactly once. */
   apply(entries: readonly Entry[]): void;
   onReads(ready: Ready): void;
@@ -87,6 +89,7 @@ export class Pump {
     if (ready.snapshot !== undefined) this.#isHeld = true;
     this.#outbox.add(ready.messages);
     this.#persist(ready);
+    if (ready.entries.length > 0) this.#hooks.onAppended(ready.entries);
 
     const lastCommitted = ready.committed.at(-1);
     if (lastCommitted !== undefined) {

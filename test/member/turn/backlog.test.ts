@@ -8,13 +8,19 @@ import type { Member } from "../../../src/member/member.ts";
 import { frameKind } from "../../../src/member/peer/messageFrame.ts";
 import { encodePutRequest, encodeTxnRequest } from "../../../src/protocol/proto/encodeRequests.ts";
 import type { PutRequest } from "../../../src/protocol/proto/kv.ts";
-import { encodeLeaseGrantRequest } from "../../../src/protocol/proto/leaseCodec.ts";
+import {
+  encodeLeaseGrantRequest,
+  encodeLeaseIdRequest,
+} from "../../../src/protocol/proto/leaseCodec.ts";
 import { rowValue } from "../../../src/protocol/proto/row.ts";
 import { Writer } from "../../../src/protocol/proto/writer.ts";
 import { putRequest } from "../../../src/simulator/clients/requests.ts";
+import { AuthenticatedCommandWriter } from "../../../src/state/apply/authenticatedCommand.ts";
 import { CommandKind } from "../../../src/state/apply/command.ts";
+import { internalCaller } from "../../../src/state/auth/access.ts";
 import { MemoryEngine } from "../../../src/storage/memory/memoryEngine.ts";
 import { LocalCluster } from "../../support/localCluster.ts";
+import { renew } from "../leases/support.ts";
 
 const limit = 1 << 20;
 const small = { thresholds: { memoryLimits: { storeBacklogBytes: limit } } };
@@ -233,7 +239,8 @@ test("a leader with a slow store drops the large batches of a follower that igno
   assert.equal(leader.internals.isPaused, false);
 });
 
-test("a long pause is reported, and a lease whose renewal waits for it does not expire", () => {
+/** Returns a cluster with a lease of two seconds, whose leader has committed entries to apply. */
+function withPausedLeader(): Cluster {
   const cluster = new Cluster();
   const leader = cluster.leader();
   Object.defineProperty(leader.service.limits, "storeBacklogBytes", { value: limit });
@@ -241,19 +248,59 @@ test("a long pause is reported, and a lease whose renewal waits for it does not 
   cluster.hold(leader.id);
   for (let i = 0; i < 30; i++) cluster.put(leader, putRequest("k", value, false));
   cluster.tick(10);
+  cluster.put(cluster.followers[0] ?? assert.fail(), putRequest("a", "b", false));
+  cluster.settle();
+  assert.equal(leader.internals.isPaused, true);
+  return cluster;
+}
 
-  const renewals: number[] = [];
-  leader.service.leases.renew(lease, {
-    onRenewed: (_, { ttlSec }) => void renewals.push(ttlSec),
-    onRejected: () => assert.fail(),
-  });
+test("a long pause is reported, and a lease can still be renewed when it ends", () => {
+  const cluster = withPausedLeader();
+  const leader = cluster.leader();
   cluster.tick(30);
   assert.equal(leader.internals.writeObstacle, "store backlog full");
   assert.equal(Math.round(leader.internals.numbers().pausedSec), 4);
   assert.equal(cluster.warnings.filter((line) => line.startsWith("applying is paused")).length, 1);
 
   cluster.release(leader.id);
+  const renewal = renew(leader, lease);
   cluster.tick(10);
-  assert.deepEqual(renewals, [2]);
+  assert.equal(renewal.ttlSec, 2);
   assert.equal(leader.service.leases.exists(lease), true);
 });
+
+test("renewals through any member do not wait until the leader has applied other writes", () => {
+  const cluster = withPausedLeader();
+  for (const member of cluster.members.values()) {
+    const renewal = renew(member, lease);
+    cluster.settle();
+    assert.equal(renewal.ttlSec, 2);
+    cluster.tick(10);
+  }
+  assert.equal(cluster.leader().internals.isPaused, true);
+});
+
+for (const isAuthenticated of [false, true]) {
+  const name = isAuthenticated ? "an authenticated" : "an anonymous";
+  test(`a leader does not renew a lease after ${name} revocation that it has not applied`, () => {
+    const cluster = withPausedLeader();
+    const leader = cluster.leader();
+    const follower = cluster.followers[0] ?? assert.fail();
+    const body = encodeLeaseIdRequest(new Writer(), { id: lease });
+    const writer = new AuthenticatedCommandWriter(internalCaller);
+    const wrapped = writer.write(CommandKind.leaseRevoke, body, 0);
+    const revocation = isAuthenticated
+      ? cluster.send(follower, CommandKind.authenticated, wrapped)
+      : cluster.send(follower, CommandKind.leaseRevoke, body);
+    cluster.tick(1);
+    assert.equal(revocation.result, "leaseRevoke");
+
+    const renewal = renew(leader, lease);
+    cluster.tick(10);
+    assert.equal(renewal.ttlSec, undefined);
+
+    cluster.release(leader.id);
+    cluster.tick(1);
+    assert.equal(renewal.ttlSec, 0);
+  });
+}

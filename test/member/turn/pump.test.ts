@@ -63,6 +63,7 @@ function follower(delay?: (complete: () => void) => void, committedBytesMax = 1 
     hooks: {
       apply: (entries) => void done.push(...entries.map(({ index }) => `apply ${index}`)),
       onReads: ({ readsLost }) => void done.push(...readsLost.map((id) => `lost read ${id}`)),
+      onAppended: () => {},
       onSnapshotSaved: () => void done.push(`saved ${log.base().index}`),
       wake: () => void wakes.push(true),
       fail: (error) => void failures.push(error),
