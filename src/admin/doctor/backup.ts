@@ -13,6 +13,7 @@ import { Writer } from "../../protocol/proto/writer.ts";
 import { inspectPath, type WatcherList } from "../../server/inspect/protocol.ts";
 import type { ClusterConnection } from "../connection/clusterConnection.ts";
 import { Failure } from "../failure.ts";
+import type { CommandText } from "../text/commandText.ts";
 import type { Problem } from "./comparison.ts";
 import { isDrill } from "./diagnosis.ts";
 import type { Inquiry } from "./inquiry.ts";
@@ -36,11 +37,17 @@ const behindProblem: Problem = {
 };
 
 /** Finds nothing if no member reports backups, as with etcd. */
-export async function examineBackups(inquiry: Inquiry, members: Members): Promise<BackupFindings> {
+export async function examineBackups(
+  inquiry: Inquiry,
+  members: Members,
+  commandText: CommandText,
+): Promise<BackupFindings> {
   if (isDrill(members)) return { problems: [], notes: [] };
 
   let lists = await fetchLists(inquiry, members);
-  const missing = isAbsent(lists) ? await findFormerBackup(inquiry, members) : undefined;
+  const missing = isAbsent(lists)
+    ? await findFormerBackup(inquiry, members, commandText)
+    : undefined;
   if (missing !== undefined) {
     await delay(Math.min(reconnectionMs, inquiry.pageTimeoutMs / 2));
     lists = await fetchLists(inquiry, members);
@@ -65,7 +72,11 @@ function fetchLists(inquiry: Inquiry, members: Members): Promise<Lists> {
   return Promise.all(members.filter((one) => !one.isArbiter).map(fetchList));
 }
 
-async function findFormerBackup(inquiry: Inquiry, members: Members): Promise<Problem | undefined> {
+async function findFormerBackup(
+  inquiry: Inquiry,
+  members: Members,
+  commandText: CommandText,
+): Promise<Problem | undefined> {
   const { url, historyId } = members.find((one) => one.id === one.status?.leader)?.status ?? {};
   if (url === undefined || !historyId) return undefined;
 
@@ -83,7 +94,7 @@ async function findFormerBackup(inquiry: Inquiry, members: Members): Promise<Pro
   if (lease instanceof Malformed || lease.grantedTtlSec <= 0) return undefined;
   return {
     problem: "No backup is following the cluster, although one did within the last seven days.",
-    remedy: `Start backup run again, on another host if its own was replaced. If you have ended it on purpose, run quorlet lease revoke ${leaseIdText(id)}. ${see("backupLag")}`,
+    remedy: `Start backup run again, on another host if its own was replaced. If you have ended it on purpose, run "${commandText("lease revoke", leaseIdText(id))}". ${see("backupLag")}`,
   };
 }
 

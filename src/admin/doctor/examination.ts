@@ -53,7 +53,7 @@ export async function examineMembers(
 ): Promise<Examination> {
   const [access, backup, space, policies] = await Promise.all([
     authenticationNotes(inquiry, members),
-    examineBackups(inquiry, members),
+    examineBackups(inquiry, members, commandText),
     surveySpace(inquiry, members),
     policyProblems(inquiry, members, commandText),
   ]);
