@@ -11,7 +11,7 @@ export const embeddedTransport =
   (port: MessagePort) =>
   (listener: TransportListener): void => {
     port.on("message", (batch) => listener.onBatch(batch));
-    port.on("close", () => listener.onClose(""));
+    port.on("close", () => listener.onClose(undefined));
     whenClosed(listener, () => port.close());
     listener.onOpen(
       new BatchTransport({

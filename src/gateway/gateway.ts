@@ -1,10 +1,11 @@
 // A TCP forwarder in front of a cluster, like etcd's gateway. It does not interpret what it
 // forwards, so a client's TLS ends at the member.
+
 import { createServer, type Server, Socket } from "node:net";
 import type { Duplex } from "node:stream";
-import { errorMessage } from "../base/builtins.ts";
+import { needsProxyLogin } from "../net/connectFailure.ts";
 import { dialBytes } from "../net/dial.ts";
-import { isLoginRejection, type ProxyRules } from "../net/proxyRules.ts";
+import type { ProxyRules } from "../net/proxyRules.ts";
 import { keepAliveMs } from "../net/tunnelStream.ts";
 import { TunnelError } from "../net/tunnelUrl.ts";
 import type { Address } from "../server/host/listeners/address.ts";
@@ -192,7 +193,7 @@ export class Gateway {
   async #dial({ url, route }: Upstream, signal: AbortSignal): Promise<Duplex> {
     const options = { ...route, proxy: this.#proxy, timeoutMs: dialStepMsMax, signal };
     const stream = await dialBytes(url, options).catch((error) => {
-      if (isLoginRejection(errorMessage(error))) this.#isLoginInDoubt = true;
+      if (needsProxyLogin(error)) this.#isLoginInDoubt = true;
       throw error;
     });
     this.#isLoginInDoubt = false;

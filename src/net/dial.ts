@@ -4,7 +4,14 @@
 import type { LookupAddress } from "node:dns";
 import { connect, isIP, type NetConnectOpts, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
-import { errorCode, errorMessage, isError } from "../base/builtins.ts";
+import { errorMessage } from "../base/builtins.ts";
+import {
+  ConnectFailure,
+  type ConnectStep,
+  createFailure,
+  toConnectFailure,
+  toProxyCode,
+} from "./connectFailure.ts";
 import { signedByTrustedCa } from "./directIssuer.ts";
 import { lookupTimeoutText, timeoutText, tlsTimeoutText } from "./errorText.ts";
 import { resolveName, untilAborted } from "./nameResolver.ts";
@@ -26,10 +33,14 @@ import { TunnelError, type TunnelRoute } from "./tunnelUrl.ts";
 /** Time before the next address is tried. RFC 8305 recommends this value. */
 const attemptDelayMs = 250;
 
-export const connectTimeoutMessage = timeoutText("the connection attempt");
 const tlsTimeoutMessage = `the connection opened, but ${tlsTimeoutText}`;
-const untrustedProxy =
-  ": the proxy's certificate must be from one of the system's CAs or of NODE_EXTRA_CA_CERTS";
+
+export const createTimeout = (
+  step: ConnectStep,
+  message = timeoutText("the connection attempt"),
+): ConnectFailure => createFailure(step, "TIMEOUT", message);
+
+export type OnStep = (timeout: ConnectFailure, hasReachedServer?: boolean) => void;
 
 export interface DialOptions {
   /** A Unix socket to use instead of the URL's host and port. */
@@ -49,10 +60,10 @@ export interface DialOptions {
   /** Limits each step: the lookup, TCP, the proxy's response and TLS. Default: no limit. */
   readonly timeoutMs?: number | undefined;
   /**
-   * Called when a step begins, with the error to report if the caller's own timeout ends it.
+   * Called when a step begins, with the failure to report if the caller's own timeout ends it.
    * `hasReachedServer` is true once a TCP connection or a tunnel to the server is open.
    */
-  readonly onStep?: ((timeoutMessage: string, hasReachedServer?: boolean) => void) | undefined;
+  readonly onStep?: OnStep | undefined;
   /** Default: the rules of `setDefaultProxy`. */
   readonly proxy?: ProxyRules | undefined;
   /** Reach the URL through this WebSocket. `tls` then applies inside it. */
@@ -61,8 +72,8 @@ export interface DialOptions {
 
 /**
  * @param url with the scheme http, https, ws or wss.
- * @throws an AggregateError with the code of the first error if several addresses fail. If a proxy
- *   is ignored, the error's message ends with its `note`.
+ * @throws a ConnectFailure, or the reason of the signal. If several addresses fail, it has the code
+ *   of the first error, and its cause is an AggregateError.
  */
 export async function dial(url: URL, options: DialOptions = {}): Promise<Socket> {
   const { tunnel } = options;
@@ -72,11 +83,11 @@ export async function dial(url: URL, options: DialOptions = {}): Promise<Socket>
   const note = options.socketPath ? "" : ignoredProxyNote(url, options.proxy ?? defaultProxy());
   if (note === "") return await dialServer(url, options);
 
-  const onStep = (text: string, hasReachedServer?: boolean): void =>
-    options.onStep?.(withNote(text, note), hasReachedServer);
+  const onStep: OnStep = (timeout, hasReachedServer) =>
+    options.onStep?.(addNote(timeout, note), hasReachedServer);
   return await dialServer(url, { ...options, onStep }).catch((error: Error) => {
     if (error === options.signal?.reason) throw error;
-    throw Object.assign(error, { message: withNote(error.message, note), note });
+    throw addNote(toConnectFailure("tcp", error), note);
   });
 }
 
@@ -90,21 +101,26 @@ export async function dialBytes(url: URL, options: DialOptions): Promise<Socket 
   return await openStream(url, options).catch((error: Error) => {
     if (error === options.signal?.reason || options.socketPath) throw error;
     const note = ignoredProxyNote(url, options.proxy ?? defaultProxy());
-    throw Object.assign(error, { message: withNote(error.message, note) });
+    throw addNote(toConnectFailure("tcp", error), note);
   });
 }
 
-/** Adds the note unless a tunnel's own connection, or another caller of the same lookup, has. */
-const withNote = (text: string, note: string): string => (text.includes(note) ? text : text + note);
+/** A tunnel's own connection may have added the note already. */
+function addNote(failure: ConnectFailure, note: string): ConnectFailure {
+  if (failure.proxyNote !== "") return failure;
+  return Object.assign(failure, { message: failure.message + note, proxyNote: note });
+}
 
 async function dialServer(url: URL, options: DialOptions): Promise<Socket> {
   const { tunnel } = options;
   const socket = await openStream(url, options);
   if (!usesTls(url)) return socket;
 
-  return await startTls(socket, url, options).catch(async (directError: Error) => {
+  return await startTls(socket, url, options).catch(async (directError: unknown) => {
+    if (!(directError instanceof ConnectFailure)) throw directError;
+
     // A proxy without HTTP/2 ends the handshake before it presents its certificate.
-    const lacksHttp2 = errorCode(directError) === "ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL";
+    const lacksHttp2 = directError.code === "ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL";
     const mayBeProxy = lacksHttp2 || hasUnknownIssuer(directError);
     if (tunnel === undefined || !mayBeProxy) throw directError;
 
@@ -112,15 +128,16 @@ async function dialServer(url: URL, options: DialOptions): Promise<Socket> {
       if (!(error instanceof TunnelError)) throw error;
       // A server with HTTP/2 at a URL without a path is more likely a member with another CA.
       const mayBeMember = !lacksHttp2 && tunnel.url.pathname === "/";
-      if (!mayBeMember || !error.message.endsWith(untrustedProxy)) {
+      if (!mayBeMember || error.code !== "PROXY_UNTRUSTED") {
         directError.message += `; ${error.message}`;
+        directError.proxyNote = error.proxyNote;
       }
       throw directError;
     });
   });
 }
 
-const hasUnknownIssuer = ({ code = "", message }: NodeJS.ErrnoException): boolean =>
+const hasUnknownIssuer = ({ code, message }: ConnectFailure): boolean =>
   /^UNABLE_TO_(GET_ISSUER|VERIFY_LEAF)|SELF_SIGNED/.test(code) &&
   !message.includes(signedByTrustedCa);
 
@@ -145,23 +162,25 @@ async function dialTunnel(url: URL, route: TunnelRoute, options: DialOptions): P
 async function openTunnel(route: TunnelRoute, options: DialOptions): Promise<TunnelStream> {
   const { outerTls, requestTunnel } = await import("./tunnelRequest.ts");
   const { url } = route;
-  const onStep = (text: string): void => options.onStep?.(new TunnelError(url.href, text).message);
+  const onStep: OnStep = (timeout) => options.onStep?.(new TunnelError(url.href, timeout));
   const own = { ...options, tunnel: undefined, tls: usesTls(url) ? outerTls() : {}, onStep };
 
   try {
     return await requestTunnel(route, async (upgrade) => {
       const outer = await dial(url, own);
-      return await limitStep(upgrade(outer), timeoutText("the WebSocket handshake"), own).catch(
-        (error) => {
-          outer.destroy();
-          throw error;
-        },
-      );
+      const timeout = createTimeout("upgrade", timeoutText("the WebSocket handshake"));
+      return await limitStep(upgrade(outer), timeout, own).catch((error) => {
+        outer.destroy();
+        throw error;
+      });
     });
   } catch (cause) {
     if (cause === options.signal?.reason) throw cause;
-    const hint = isError(cause) && hasUnknownIssuer(cause) ? untrustedProxy : "";
-    throw new TunnelError(url.href, errorMessage(cause) + hint);
+    const failure = toConnectFailure("upgrade", cause);
+    if (!hasUnknownIssuer(failure)) throw new TunnelError(url.href, failure);
+
+    const untrusted = createFailure("proxy", "PROXY_UNTRUSTED", failure.message, failure);
+    throw new TunnelError(url.href, untrusted);
   }
 }
 
@@ -189,7 +208,8 @@ async function connectDirectly(url: URL, options: DialOptions): Promise<Socket> 
   const lookUp = (): Promise<readonly string[]> =>
     resolve(host, { signal: attempt.signal, isUnref: options.isLookupUnref }).then(interleave);
   try {
-    const addresses = await limitStep(lookUp(), lookupTimeoutText(host), options);
+    const timeout = createTimeout("lookup", lookupTimeoutText(host));
+    const addresses = await limitStep(lookUp(), timeout, options);
     const first = (options.firstAddress ?? 0) % addresses.length;
     const ordered = [...addresses.slice(first), ...addresses.slice(0, first)];
     return await connectToFirst(ordered, buildTarget, lookUp, options);
@@ -198,10 +218,13 @@ async function connectDirectly(url: URL, options: DialOptions): Promise<Socket> 
   }
 }
 
-/** The proxy resolves the name. Its errors have no code, as they say nothing about the server. */
+/** The proxy resolves the name. */
 async function connectThrough(proxy: URL, url: URL, options: DialOptions): Promise<Socket> {
   const prefix = `${proxyErrorText}${proxy.origin}: `;
-  const own = { ...options, onStep: (text: string) => options.onStep?.(prefix + text) };
+  const nameProxy = (error: unknown): ConnectFailure =>
+    new ConnectFailure("proxy", toProxyCode(error), prefix + errorMessage(error), error);
+  const onStep: OnStep = (timeout) => options.onStep?.(nameProxy(timeout));
+  const own = { ...options, onStep };
   let socket: Socket | undefined;
   try {
     const { nameRoute, requestConnect } = await import("./proxyConnect.ts");
@@ -212,14 +235,11 @@ async function connectThrough(proxy: URL, url: URL, options: DialOptions): Promi
       const { outerTls } = await import("./tunnelRequest.ts");
       socket = await startTls(socket, proxy, { ...own, tls: outerTls() });
     }
-    return await limitStep(
-      requestConnect(socket, proxy, url),
-      timeoutText("the CONNECT request"),
-      own,
-    );
+    const timeout = createTimeout("upgrade", timeoutText("the CONNECT request"));
+    return await limitStep(requestConnect(socket, proxy, url), timeout, own);
   } catch (error) {
     socket?.destroy();
-    throw error === options.signal?.reason ? error : new Error(prefix + errorMessage(error));
+    throw error === options.signal?.reason ? error : nameProxy(error);
   }
 }
 
@@ -227,10 +247,10 @@ async function connectThrough(proxy: URL, url: URL, options: DialOptions): Promi
 async function startTls(socket: Duplex, url: URL, options: DialOptions): Promise<Socket> {
   try {
     const handshake = secureStream(socket, hostOf(url), options.tls);
-    return await limitStep(handshake, tlsTimeoutMessage, options);
+    return await limitStep(handshake, createTimeout("tls", tlsTimeoutMessage), options);
   } catch (error) {
     socket.destroy();
-    throw error;
+    throw error === options.signal?.reason ? error : toConnectFailure("tls", error);
   }
 }
 
@@ -298,7 +318,7 @@ async function connectToFirst(
 
   let winner: Socket | undefined;
   try {
-    winner = await limitStep(connected, connectTimeoutMessage, options);
+    winner = await limitStep(connected, createTimeout("tcp"), options);
     return winner;
   } finally {
     isOver = true;
@@ -315,14 +335,14 @@ function combine(errors: readonly NodeJS.ErrnoException[]): Error {
 }
 
 /** Rejects if the signal is aborted or the timeout expires before the step completes. */
-function limitStep<T>(step: Promise<T>, timeoutMessage: string, options: DialOptions): Promise<T> {
+function limitStep<T>(step: Promise<T>, timeout: ConnectFailure, options: DialOptions): Promise<T> {
   const { signal, timeoutMs, onStep } = options;
-  onStep?.(timeoutMessage, timeoutMessage === tlsTimeoutMessage);
+  onStep?.(timeout, timeout.step === "tls");
 
   let timer: NodeJS.Timeout | undefined;
   const limited = new Promise<T>((resolve, reject) => {
-    step.then(resolve, reject);
-    if (timeoutMs) timer = setTimeout(() => reject(new Error(timeoutMessage)), timeoutMs);
+    step.then(resolve, (error) => reject(toConnectFailure(timeout.step, error)));
+    if (timeoutMs) timer = setTimeout(() => reject(timeout), timeoutMs);
   });
   return untilAborted(limited, signal).finally(() => clearTimeout(timer));
 }

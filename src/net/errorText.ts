@@ -1,5 +1,5 @@
-// The parts of connection errors from which hints and remedies are chosen. These errors reach their
-// readers as text, through log fields, close reasons and reports, so both sides take them from here.
+// The parts of connection errors from which a member's hints and doctor's remedies are chosen. These
+// receive text, also from other processes, so writers and readers take the parts from here.
 
 export const timeoutText = (step: string): string => `${step} timed out`;
 
@@ -10,9 +10,6 @@ export const tlsTimeoutText = timeoutText("the TLS handshake");
 export const lookupTimeoutText = (host: string): string => timeoutText(`the lookup of ${host}`);
 
 export const tlsRequiredText = "the port requires TLS";
-
-/** The start of the typed client's error while it reaches no member. */
-export const noConnectionText = "no connection";
 
 /** A response that has no reason of its own. */
 export const httpStatusText = (status: number | string | undefined): string =>

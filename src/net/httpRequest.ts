@@ -13,14 +13,19 @@ export const viaDial = (url: URL, options: DialOptions): object => ({
   },
 });
 
-export type HttpOptions = DialOptions & Pick<RequestOptions, "method" | "headers">;
+export interface HttpOptions
+  extends Omit<DialOptions, "onStep">,
+    Pick<RequestOptions, "method" | "headers"> {
+  /** Called when a step begins, with the error to report if the caller's own timeout ends it. */
+  readonly onStep?: ((timeoutMessage: string) => void) | undefined;
+}
 
 /**
  * Starts a request on a new connection. `timeoutMs` limits only connecting, whereas `signal`
  * applies to the whole request.
  */
 export function httpRequest(url: URL, options: HttpOptions): ClientRequest {
-  const { method, headers, signal } = options;
+  const { method, headers, signal, onStep } = options;
   return request(url, {
     // `dial` adds TLS.
     protocol: "http:",
@@ -28,6 +33,6 @@ export function httpRequest(url: URL, options: HttpOptions): ClientRequest {
     method,
     headers: { ...userAgentHeader, ...headers },
     signal,
-    ...viaDial(url, options),
-  }).on("socket", () => options.onStep?.(requestTimeoutText));
+    ...viaDial(url, { ...options, onStep: ({ message }) => onStep?.(message) }),
+  }).on("socket", () => onStep?.(requestTimeoutText));
 }

@@ -1,6 +1,7 @@
 // Remembers the routes on which a proxy has rejected the login or asked for a pause. During the
 // pause, `dial` repeats the error without sending anything, so no retry loop needs these rules.
 import type { IncomingMessage } from "node:http";
+import { ConnectFailure, type OwnCode } from "./connectFailure.ts";
 
 /** A maintenance page may ask for hours, but a member must return soon after its proxy does. */
 export const retryAfterMsMax = 30_000;
@@ -9,6 +10,7 @@ export const loginPauseMsMin = 60_000;
 export const loginPauseMsMax = 600_000;
 
 interface Pause {
+  readonly code: OwnCode;
   readonly reason: string;
   readonly durationMs: number;
   readonly endMs: number;
@@ -21,7 +23,8 @@ const isActive = (pause: Pause): boolean => performance.now() < pause.endMs;
 
 export function throwIfPaused(route: string): void {
   const pause = pauses.get(route);
-  if (pause !== undefined && isActive(pause)) throw new Error(pause.reason);
+  if (pause === undefined || !isActive(pause)) return;
+  throw new ConnectFailure("proxy", pause.code, pause.reason);
 }
 
 export function resetBackoff(route: string): void {
@@ -34,19 +37,19 @@ export function pauseAfterFailedLogin(route: string, reason: string): void {
   if (last !== undefined && isActive(last)) return;
 
   const durationMs = Math.max(loginPauseMsMin, 2 * (last?.durationMs ?? 0));
-  startPause(route, reason, Math.min(durationMs, loginPauseMsMax));
+  startPause(route, "PROXY_LOGIN_REJECTED", reason, Math.min(durationMs, loginPauseMsMax));
 }
 
 /** A response without Retry-After starts no pause, so connections return at once after a reload. */
 export function obeyRetryAfter(route: string, reason: string, response: IncomingMessage): void {
   if (response.statusCode !== 429 && response.statusCode !== 503) return;
 
-  const durationMs = parseRetryAfter(response);
-  if (durationMs > 0) startPause(route, reason, Math.min(durationMs, retryAfterMsMax));
+  const durationMs = Math.min(parseRetryAfter(response), retryAfterMsMax);
+  if (durationMs > 0) startPause(route, "PROXY_FAILED", reason, durationMs);
 }
 
-function startPause(route: string, reason: string, durationMs: number): void {
-  pauses.set(route, { reason, durationMs, endMs: performance.now() + durationMs });
+function startPause(route: string, code: OwnCode, reason: string, durationMs: number): void {
+  pauses.set(route, { code, reason, durationMs, endMs: performance.now() + durationMs });
 }
 
 /** @returns milliseconds, or NaN if the header is missing or invalid (RFC 9110, 10.2.3). */

@@ -2,6 +2,7 @@
 import { request, STATUS_CODES } from "node:http";
 import type { Socket } from "node:net";
 import querystring from "node:querystring";
+import { type ConnectFailure, codeOfProxyStatus, createFailure } from "./connectFailure.ts";
 import { proxyTexts } from "./errorText.ts";
 import { obeyRetryAfter, pauseAfterFailedLogin, resetBackoff } from "./proxyBackoff.ts";
 import { portOf } from "./proxyRules.ts";
@@ -40,11 +41,11 @@ export function requestConnect(socket: Socket, proxy: URL, target: URL): Promise
 
         // The proxy's own text is not shown, because it may repeat the request's headers.
         const status = `${statusCode} ${STATUS_CODES[statusCode] ?? ""}`.trim();
-        const reason = `CONNECT ${host} returned ${status}: ${explainStatus(statusCode, hasLogin)}`;
+        const failure = explainStatus(`CONNECT ${host} returned ${status}`, statusCode, hasLogin);
         // Without a login, no account can be locked.
-        if (hasLogin && asksForLogin(statusCode)) pauseAfterFailedLogin(route, reason);
-        else obeyRetryAfter(route, reason, response);
-        reject(new Error(reason));
+        if (failure.code === "PROXY_LOGIN_REJECTED") pauseAfterFailedLogin(route, failure.message);
+        else obeyRetryAfter(route, failure.message, response);
+        reject(failure);
       })
       .end();
   });
@@ -53,9 +54,16 @@ export function requestConnect(socket: Socket, proxy: URL, target: URL): Promise
 /** Tinyproxy responds with 401. */
 const asksForLogin = (status: number): boolean => status === 401 || status === 407;
 
-function explainStatus(status: number, hasLogin: boolean): string {
+function explainStatus(problem: string, status: number, hasLogin: boolean): ConnectFailure {
+  if (asksForLogin(status)) {
+    const code = hasLogin ? "PROXY_LOGIN_REJECTED" : "PROXY_LOGIN_MISSING";
+    return createFailure("proxy", code, problem);
+  }
+  return createFailure("proxy", codeOfProxyStatus(status), `${problem}: ${describeStatus(status)}`);
+}
+
+function describeStatus(status: number): string {
   if (status >= 500) return proxyTexts.unreachable;
   if (status === 429) return "the proxy limits the rate of requests";
-  if (!asksForLogin(status)) return "the proxy must allow CONNECT to this host and port";
-  return hasLogin ? proxyTexts.wrongLogin : proxyTexts.noLogin;
+  return "the proxy must allow CONNECT to this host and port";
 }

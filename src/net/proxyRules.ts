@@ -110,9 +110,6 @@ export function ignoredProxyNote(target: URL, rules: ProxyRules | undefined): st
   return ` (${unusedProxyTexts.noVariable}, because ${own} is not set${otherVariable})`;
 }
 
-export const hasIgnoredProxyNote = (message: string): boolean =>
-  Object.values(unusedProxyTexts).some((text) => message.includes(text));
-
 export const withoutLogin = (text: string): string => text.replace(/^(\w+:\/\/)?.*@/s, "$1***@");
 
 function parseProxy(text: string, source: string): URL {

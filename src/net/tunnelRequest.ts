@@ -4,6 +4,7 @@ import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import { createSecureContext, rootCertificates } from "node:tls";
 import { WebSocket } from "ws";
+import { ConnectFailure, codeOfProxyStatus } from "./connectFailure.ts";
 import { httpStatusText } from "./errorText.ts";
 import { obeyRetryAfter } from "./proxyBackoff.ts";
 import { certificatesIn, type OutgoingTls } from "./secureStream.ts";
@@ -34,12 +35,13 @@ export function outerTls(): OutgoingTls {
 }
 
 /** The proxy has responded, but not with a WebSocket. */
-class UpgradeError extends Error {
+class UpgradeError extends ConnectFailure {
   readonly status: number;
 
   constructor(response: IncomingMessage) {
-    super(describe(response));
-    this.status = response.statusCode ?? 0;
+    const status = response.statusCode ?? 0;
+    super("proxy", codeOfProxyStatus(status), describe(response));
+    this.status = status;
   }
 }
 

@@ -1,5 +1,7 @@
 // The address of a member behind an HTTP proxy: the proxy's URL with "tunnel+" before its scheme,
 // as in tunnel+https://host:443/path. A WebSocket to that URL carries the member's own TLS.
+import { errorMessage } from "../base/builtins.ts";
+import { ConnectFailure, toProxyCode } from "./connectFailure.ts";
 
 export const tunnelPrefix = "tunnel+";
 
@@ -9,11 +11,11 @@ export const tunnelProtocols = { peer: "quorlet-peer", client: "quorlet-client" 
 /** Begins the message of each failure outside the member's own TLS. */
 export const tunnelErrorText = "the tunnel to ";
 
-/** It has no `code`, since the failure of a proxy says nothing about the member behind it. */
-export class TunnelError extends Error {
+export class TunnelError extends ConnectFailure {
   /** @param remote the proxy's URL or address. */
-  constructor(remote: string, reason: string) {
-    super(`${tunnelErrorText}${remote} failed: ${reason}`);
+  constructor(remote: string, cause: ConnectFailure | string) {
+    const message = `${tunnelErrorText}${remote} failed: ${errorMessage(cause)}`;
+    super("proxy", toProxyCode(cause), message, cause);
   }
 }
 

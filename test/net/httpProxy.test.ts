@@ -118,7 +118,7 @@ test("a failure of the proxy names it, and is not taken for one of the member", 
     assert.ok(error.message.startsWith(`through the proxy http://${address}: `), error.message);
     assert.match(error.message, expected);
     assert.doesNotMatch(error.message, /s3cret/);
-    assert.equal(error.code, undefined);
+    assert.match(`${error.code}`, /^PROXY_/);
     assert.deepEqual(joinHint(error.message), {});
     assert.equal(connectionRemedy(error.message) === undefined, response.includes("502"));
   }

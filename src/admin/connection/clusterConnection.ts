@@ -1,7 +1,7 @@
 // Applies the command line's timeouts and error messages to the typed client's channel, which
 // implements failover and login. Commands reach single members only through `at`.
+
 import { unreachable } from "../../base/assert.ts";
-import { errorMessage } from "../../base/builtins.ts";
 import { EtcdError, errNoLeader, errTimeoutConnectionLost, StatusCode } from "../../base/errors.ts";
 import { durationText } from "../../base/time/duration.ts";
 import { CallError, deadlineExceeded } from "../../client/callError.ts";
@@ -16,8 +16,15 @@ import type { TlsOptions } from "../../client/connection/tlsOptions.ts";
 import type { Dial, TransportListener } from "../../client/connection/transport.ts";
 import { readServerStream } from "../../client/messages.ts";
 import { clampTimeoutMs, timerMsMax } from "../../client/numbers.ts";
+import {
+  ConnectFailure,
+  createFailure,
+  needsProxyLogin,
+  toConnectFailure,
+} from "../../net/connectFailure.ts";
+import type { OnStep } from "../../net/dial.ts";
 import { type Endpoint, parseEndpoint } from "../../net/endpoint.ts";
-import { hasIgnoredProxyNote, isLoginRejection, type ProxyRules } from "../../net/proxyRules.ts";
+import type { ProxyRules } from "../../net/proxyRules.ts";
 import { repeatablePaths } from "../../protocol/methods.ts";
 import { ExitCode, Failure } from "../failure.ts";
 import { Certificates } from "./certificates.ts";
@@ -83,7 +90,7 @@ export class ClusterConnection {
   #onConnected = (): void => {};
   #sockets: SocketChannel | undefined;
   /** For each endpoint that is being dialled, the error to report if the attempt times out. */
-  readonly #steps = new Map<string, string>();
+  readonly #steps = new Map<string, ConnectFailure>();
   #channel: Channel | undefined;
   /** The channel's own timers do not keep the process running while it reconnects. */
   #keepRunning: NodeJS.Timeout | undefined;
@@ -206,8 +213,10 @@ export class ClusterConnection {
       this.#rejection = undefined;
     } catch (error) {
       this.#rejection = error instanceof OtherClusterError ? error : undefined;
-      if (this.#rejection) this.#onConnected();
-      throw this.#rejection ?? new Error(probe.connectionErrors || errorMessage(error));
+      if (!this.#rejection) throw probe.#findFailure(url, { isLate: false }) ?? error;
+
+      this.#onConnected();
+      throw createFailure("identity", "OTHER_CLUSTER", this.#rejection.message);
     } finally {
       this.#probe = undefined;
       probe.close();
@@ -347,8 +356,10 @@ export class ClusterConnection {
         this.#parsed.get(text) ?? unreachable("not an endpoint");
       if (this.#needsConfirmation) await this.#confirm(text, listener.signal);
       const tls = await this.#certificates.current();
-      const onStep = (message: string): void => {
-        this.#steps.set(text, message);
+      const onStep: OnStep = (timeout) => {
+        // A server that is slow to send its settings is only reported as not responding.
+        if (timeout.step === "upgrade") this.#steps.delete(text);
+        else this.#steps.set(text, timeout);
       };
       const route = { socketPath, tunnel, proxy: this.#settings.proxy };
       if (!listener.signal.aborted) {
@@ -356,7 +367,7 @@ export class ClusterConnection {
       }
     };
     const dial: Dial = (text, listener) => {
-      open(text, listener).catch((error) => listener.onClose(errorMessage(error)));
+      open(text, listener).catch((error) => listener.onClose(toConnectFailure("identity", error)));
     };
 
     const { commandMs = 0 } = this.#explicit;
@@ -381,7 +392,7 @@ export class ClusterConnection {
   /** Ends the wait for the first connection once the login was rejected for every endpoint. */
   #watchProxyLogin(sockets: SocketChannel, endpoints: readonly string[]): void {
     sockets.onError = () => {
-      if (!endpoints.every((text) => isLoginRejection(sockets.errors.get(text) ?? ""))) return;
+      if (!endpoints.every((text) => needsProxyLogin(sockets.errors.get(text)))) return;
       this.#proxyRejection = new EtcdError(StatusCode.unavailable, this.connectionErrors);
       this.#onConnected();
     };
@@ -398,32 +409,35 @@ export class ClusterConnection {
 
   #errors(options: { readonly isLate: boolean }): string {
     const reasons = [...this.#parsed.keys()].flatMap((text) => {
-      const reason = this.#endpointError(text, options);
+      const reason = this.#findFailure(text, options)?.message;
       if (!reason) return [];
       return this.#parsed.size === 1 ? [reason] : [`${text}: ${reason}`];
     });
     return reasons.join("; ");
   }
 
-  #endpointError(text: string, options: { readonly isLate: boolean }): string | undefined {
+  #findFailure(text: string, options: { readonly isLate: boolean }): ConnectFailure | undefined {
     if (this.#parsed.get(text) === undefined) {
-      return "an endpoint must be host:port or an http, https, unix or unixs URL";
+      const problem = "an endpoint must be host:port or an http, https, unix or unixs URL";
+      return createFailure("lookup", "INVALID_ENDPOINT", problem);
     }
 
-    const probeError = this.#probe ? this.#probe.#errors(options) : "";
-    const error = probeError || this.#sockets?.errors.get(text);
-    if (error) return error;
+    const ofProbe = this.#probe ? this.#probe.#findFailure(text, options) : undefined;
+    const failure = ofProbe ?? this.#sockets?.errors.get(text);
+    if (failure !== undefined) return failure;
     return options.isLate ? this.#steps.get(text) : undefined;
   }
 
   timeoutError(timeoutMs: number, lastError?: EtcdError): EtcdError {
-    for (const [endpoint, reason] of this.#sockets?.errors ?? []) {
-      this.#settings.failures?.set(endpoint, reason);
+    for (const [endpoint, failure] of this.#sockets?.errors ?? []) {
+      this.#settings.failures?.set(endpoint, failure.message);
     }
 
     const detail = lastError?.message ?? this.#errors({ isLate: true });
     if (!this.#settings.hasDetailedErrors) {
-      if (hasIgnoredProxyNote(detail)) this.#settings.warn?.(detail);
+      const failures = this.endpoints.map((text) => this.#findFailure(text, { isLate: true }));
+      const causes = lastError ? [lastError.cause] : failures;
+      if (causes.some(hasIgnoredProxy)) this.#settings.warn?.(detail);
       return deadlineExceeded();
     }
 
@@ -439,6 +453,9 @@ const endpointKey = (endpoint: Endpoint | undefined): string =>
     endpoint?.socketPath,
     endpoint?.tunnel?.isFallback === false ? endpoint.tunnel.url : "",
   ].join();
+
+const hasIgnoredProxy = (cause: unknown): boolean =>
+  cause instanceof ConnectFailure && cause.proxyNote !== "";
 
 const isLate = (error: unknown): boolean =>
   error instanceof EtcdError && error.code === StatusCode.deadlineExceeded;

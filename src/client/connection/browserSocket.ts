@@ -1,7 +1,8 @@
 // WebSockets of a browser, or of another runtime that has them as a global.
 
 import { isArrayBuffer } from "../../base/builtins.ts";
-import { BatchTransport, type Dial, whenClosed } from "./transport.ts";
+import { createFailure } from "../../net/connectFailure.ts";
+import { BatchTransport, createLoss, type Dial, whenClosed } from "./transport.ts";
 
 /** The part of a browser's WebSocket that is used. */
 interface WebSocketLike {
@@ -41,8 +42,10 @@ export function dialWith(Socket: WebSocketClass): Dial {
     };
 
     socket.onclose = ({ reason, code }) => {
-      const fallback = isOpen ? "the connection was lost" : "the member is unreachable";
-      listener.onClose(reason || fallback, code);
+      const failure = isOpen
+        ? createLoss(reason || "the connection was lost", code)
+        : createFailure("upgrade", "CLOSED", reason || "the member is unreachable");
+      listener.onClose(failure);
     };
     // Browsers give no details here, and `onclose` follows.
     socket.onerror = () => {};

@@ -231,7 +231,7 @@ export class Dispatcher {
       ? unknownOutcome(errTimeoutConnectionLost)
       : this.noConnection();
     const error = this.closed ? clientClosed(true) : lost;
-    const suspects = connection.wasBatchTooLarge ? calls : [];
+    const suspects = connection.failure?.code === "MESSAGE_TOO_LARGE" ? calls : [];
     const [tooLong] = suspects.toSorted((a, b) => b.messageBytes - a.messageBytes);
     for (const call of calls) {
       if (call === tooLong) this.#fail(call, errRequestTooLarge);

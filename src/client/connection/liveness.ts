@@ -1,4 +1,5 @@
 // Measures how long the member of one connection has been silent, in checks and in heartbeats.
+import { type ConnectFailure, createFailure } from "../../net/connectFailure.ts";
 import { heartbeatMs } from "../../protocol/batch/callBatch.ts";
 import { quietTimer, realTime } from "../platform.ts";
 import type { Transport } from "./transport.ts";
@@ -16,7 +17,7 @@ interface MeasuredConnection {
   readonly acceptsCalls: boolean;
   readonly health: { probe(): Promise<void> };
   calls(): Iterable<{ readonly attempts: number }>;
-  onClose(reason: string): void;
+  onClose(failure: ConnectFailure): void;
 }
 
 export class Liveness {
@@ -125,7 +126,7 @@ export class Liveness {
       if (!this.isProbeOverdue && !isNewlyUsed) this.#followsSilence = false;
 
       if (this.#missedHeartbeats > missedHeartbeatsMax) {
-        this.#connection.onClose("the member stopped responding");
+        this.#connection.onClose(createFailure("open", "TIMEOUT", "the member stopped responding"));
       } else {
         this.#transport?.ping?.();
         this.expectHeartbeats();

@@ -1,7 +1,7 @@
 // Chooses the transport on Node. The modules are loaded when they are needed, so programs with an
 // embedded cluster start without them.
 
-import { errorMessage } from "../../base/builtins.ts";
+import { toConnectFailure } from "../../net/connectFailure.ts";
 import type { ProxyRules } from "../../net/proxyRules.ts";
 import { innerUrl, tunnelTo } from "../../net/tunnelUrl.ts";
 import { webSocketUrl } from "./memberUrl.ts";
@@ -32,7 +32,7 @@ export const dialNode =
         if (!("code" in error) || error.code !== "ECONNRESET") throw error;
         const { explainEarlyClose } = await import("./tlsMismatch.ts");
         const options = { tls, proxy, signal: listener.signal };
-        throw new Error(await explainEarlyClose(new URL(url), error.message, options));
+        throw await explainEarlyClose(new URL(url), toConnectFailure("upgrade", error), options);
       }
 
       const { dialGrpc } = await import("./grpcTransport.ts");
@@ -44,6 +44,6 @@ export const dialNode =
         status === undefined ? undefined : Number(status),
       );
     } catch (error) {
-      listener.onClose(errorMessage(error));
+      listener.onClose(toConnectFailure("upgrade", error));
     }
   };

@@ -1,7 +1,7 @@
 // The WebSocket transport on Node.
 
 import { WebSocket } from "ws";
-import { connectTimeoutMessage, type DialOptions, dial } from "../../net/dial.ts";
+import { createTimeout, type DialOptions, dial, type OnStep } from "../../net/dial.ts";
 import { tunnelBelow } from "../../net/tunnelStream.ts";
 import { TunnelError } from "../../net/tunnelUrl.ts";
 import { userAgentHeader } from "../../net/userAgent.ts";
@@ -9,6 +9,7 @@ import { quietTimer } from "../platform.ts";
 import { webSocketUrl } from "./memberUrl.ts";
 import {
   BatchTransport,
+  createLoss,
   handshakeMsDefault,
   type TransportListener,
   whenClosed,
@@ -26,11 +27,11 @@ export async function openWebSocket(
   listener: TransportListener,
   options: DialOptions,
 ): Promise<Error | undefined> {
-  let timeoutMessage = connectTimeoutMessage;
-  const onStep = (message: string): void => {
-    timeoutMessage = message;
+  let timeout = createTimeout("tcp");
+  const onStep: OnStep = (next) => {
+    timeout = next;
   };
-  const timer = quietTimer(() => listener.onClose(timeoutMessage), handshakeMsDefault);
+  const timer = quietTimer(() => listener.onClose(timeout), handshakeMsDefault);
   const { signal, firstAddress } = listener;
   const dialOptions = { ...options, onStep, signal, firstAddress, isLookupUnref: true };
   const socket = await dial(new URL(url), dialOptions).finally(timer.stop);
@@ -56,7 +57,7 @@ export async function openWebSocket(
       socket.on("error", (error) => {
         if (error instanceof TunnelError) reason = error.message;
       });
-      webSocket.on("close", (code) => listener.onClose(reason, code));
+      webSocket.on("close", (code) => listener.onClose(createLoss(reason, code)));
       webSocket.on("message", (data, isBinary) => listener.onBatch(isBinary ? data : undefined));
 
       listener.onOpen(

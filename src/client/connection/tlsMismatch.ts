@@ -4,24 +4,31 @@
 import { X509Certificate } from "node:crypto";
 import type { ConnectionOptions } from "node:tls";
 import { attempt } from "../../base/attempt.ts";
+import { type ConnectFailure, createFailure, type OwnCode } from "../../net/connectFailure.ts";
 import { type DialOptions, dial } from "../../net/dial.ts";
 import { tlsRequiredText } from "../../net/errorText.ts";
 
 const probeMsMax = 1_000;
 
-/** @returns `reason`, with the cause if TLS explains it. */
+/** @returns `failure`, unless TLS explains it. */
 export async function explainEarlyClose(
   url: URL,
-  reason: string,
+  failure: ConnectFailure,
   { socketPath, proxy, tls, signal }: DialOptions,
-): Promise<string> {
+): Promise<ConnectFailure> {
+  const explain = (code: OwnCode, problem: string): ConnectFailure =>
+    createFailure("tls", code, problem, failure);
+
   if (url.protocol === "https:" || url.protocol === "wss:") {
     const expiredAt = findPastExpiry(tls?.cert);
-    if (expiredAt !== undefined) return `the client certificate has expired at ${expiredAt}`;
+    if (expiredAt !== undefined) {
+      const problem = `the client certificate has expired at ${expiredAt}`;
+      return explain("CLIENT_CERTIFICATE_EXPIRED", problem);
+    }
+
     const hasCertificate = (tls?.cert ?? tls?.pfx ?? tls?.secureContext) !== undefined;
-    return hasCertificate
-      ? `${reason}; it may have rejected the client certificate, and its log has the reason`
-      : `${reason}; it may require a client certificate`;
+    const code = hasCertificate ? "CLIENT_CERTIFICATE_REJECTED" : "CLIENT_CERTIFICATE_MISSING";
+    return explain(code, failure.message);
   }
 
   // The probe sends neither credentials nor a request, so the server need not be verified.
@@ -41,9 +48,7 @@ export async function explainEarlyClose(
     (error: NodeJS.ErrnoException) => /^ERR_SSL_.*ALERT/.test(error.code ?? ""),
   );
 
-  return usesTls
-    ? `${tlsRequiredText}: use an https:// endpoint, with the CA and client certificates`
-    : reason;
+  return usesTls ? explain("TLS_REQUIRED", tlsRequiredText) : failure;
 }
 
 /** @returns undefined unless the certificate has expired by this host's clock. */

@@ -1,5 +1,6 @@
 // The interface between a connection to a member and the transport that carries its calls: batches
 // over a MessagePort or a WebSocket, or gRPC.
+import { type ConnectFailure, createFailure } from "../../net/connectFailure.ts";
 import {
   type BatchedCallHead,
   BatchWriter,
@@ -68,11 +69,8 @@ export interface TransportListener extends ResponseVisitor {
    * @param returned oldest first. The transport has forgotten them.
    */
   onGoAway(returned?: readonly ReturnedRequest[]): void;
-  /**
-   * Only the first call has an effect.
-   * @param code see RFC 6455, section 7.4.
-   */
-  onClose(reason: string, code?: number): void;
+  /** Only the first call has an effect. `failure` is undefined if the cause is unknown. */
+  onClose(failure: ConnectFailure | undefined): void;
 }
 
 /** Starts to connect. Failures are reported through `onClose`, after the call has returned. */
@@ -86,6 +84,13 @@ export function whenClosed({ signal }: TransportListener, release: () => void): 
   if (signal.aborted) release();
   else signal.addEventListener("abort", release);
 }
+
+/** The close code "Message too big" of RFC 6455, section 7.4. */
+const tooBigCode = 1009;
+
+/** The end of a WebSocket that had opened. */
+export const createLoss = (message: string, closeCode: number | undefined): ConnectFailure =>
+  createFailure("open", closeCode === tooBigCode ? "MESSAGE_TOO_LARGE" : "CLOSED", message);
 
 /** A batch of at least this size is sent before the turn ends. */
 const batchBytesMax = 1 << 20;

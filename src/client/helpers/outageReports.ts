@@ -2,7 +2,7 @@
 // thousands of helpers with the same `onError`.
 
 import { EtcdError, StatusCode } from "../../base/errors.ts";
-import { noConnectionText } from "../../net/errorText.ts";
+import { ConnectFailure } from "../../net/connectFailure.ts";
 import { isTransient } from "../connection/retry.ts";
 import { realTime } from "../platform.ts";
 
@@ -23,7 +23,7 @@ export function isRepeated(onError: object, error: Error): boolean {
   }
 
   // This message names whichever member was tried last.
-  const kind = error.message.startsWith(noConnectionText) ? noConnectionText : error.message;
+  const kind = error.cause instanceof ConnectFailure ? "no connection" : error.message;
   if (reports.kinds.has(kind)) return true;
   reports.kinds.add(kind);
   return false;

@@ -16,6 +16,7 @@ import type { TlsOptions } from "../../client/connection/tlsOptions.ts";
 import { classify, type Finding } from "../../client/connection/verdict.ts";
 import { parsed } from "../../client/kv/results.ts";
 import { timerMsMax } from "../../client/numbers.ts";
+import type { OnStep } from "../../net/dial.ts";
 import type { ProxyRules } from "../../net/proxyRules.ts";
 import { decodeMemberListResponse } from "../../protocol/proto/clusterCodec.ts";
 import type { Upstream } from "../upstreams.ts";
@@ -99,8 +100,8 @@ export class MemberSession {
 
     // The route must be that of the forwarded connections.
     const tunnel = route.tunnel && { ...route.tunnel, isFallback: false };
-    const onStep = (timeoutMessage: string, hasReachedServer = false): void => {
-      this.#timeoutMessage = timeoutMessage;
+    const onStep: OnStep = (timeout, hasReachedServer = false) => {
+      this.#timeoutMessage = timeout.message;
       this.#hasReachedServer = hasReachedServer;
     };
     // The request for the IDs limits the dial too.

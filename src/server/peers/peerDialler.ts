@@ -4,7 +4,7 @@
 import type { IncomingMessage } from "node:http";
 import { WebSocket } from "ws";
 import type { MemberId } from "../../base/brand.ts";
-import { isAggregateError } from "../../base/builtins.ts";
+import { errorCode, isAggregateError } from "../../base/builtins.ts";
 import type { Log, Random } from "../../base/ports.ts";
 import { viaDial } from "../../net/httpRequest.ts";
 import { obeyRetryAfter } from "../../net/proxyBackoff.ts";
@@ -150,7 +150,7 @@ export class PeerDialler {
       this.#attempt = undefined;
       if (this.#closed || !this.#options.isWanted()) return;
 
-      if (!isRoutineRejection) this.#onFailure(address, reason ?? error.message);
+      if (!isRoutineRejection) this.#onFailure(address, reason ?? error.message, error);
       this.#refusedAttempts = isConnectionRefused(error) ? this.#refusedAttempts + 1 : 0;
       if (this.#refusedAttempts >= addresses.length) this.#options.onRejected();
       this.dialLater();
@@ -199,13 +199,13 @@ export class PeerDialler {
     this.#attempt?.abort();
   }
 
-  #onFailure(address: string, reason: string): void {
+  #onFailure(address: string, reason: string, error: Error): void {
     this.#addressIndex++;
     const { log, peer, isEnrolled, isStarting } = this.#target;
     const { connectionKind } = this.#options;
 
     // A member is added before it listens, and listens before it accepts peers.
-    const isRefused = reason.includes("ECONNREFUSED") || reason.includes(startingReason);
+    const isRefused = listCodes(error).includes("ECONNREFUSED") || reason.includes(startingReason);
     const isExpected = isRefused && isStarting?.(peer) === true;
     // A peer may be down for days, so warn once per address and reason, not once per attempt.
     const level = isExpected || reason === this.#reasons.get(address) ? "debug" : "warn";
@@ -237,9 +237,14 @@ export class PeerDialler {
 
 /** An address that timed out may belong to a running peer, whatever the others report. */
 function isConnectionRefused(error: Error): boolean {
-  const causes: NodeJS.ErrnoException[] = isAggregateError(error) ? error.errors : [error];
-  const codes = causes.map(({ code }) => code);
+  const codes = listCodes(error);
   return codes.includes("ECONNREFUSED") && !codes.includes("ETIMEDOUT");
+}
+
+/** A dial has one code for each address of the name. */
+function listCodes(error: Error): readonly unknown[] {
+  const errors = isAggregateError(error.cause) ? error.cause.errors : [error];
+  return errors.map(errorCode);
 }
 
 // Masks protect proxies from plain text that an attacker chose in a browser; members have neither

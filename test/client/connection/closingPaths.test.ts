@@ -1,10 +1,11 @@
 // A client works behind a proxy that closes the connection at the client's own requests.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { memberListPath } from "../../../src/client/connection/serviceTest.ts";
 import { put, range, watchPath } from "../fakeMember.ts";
 import { start } from "./balancedClient.ts";
-import type { BalancedMember } from "./fakeBalancer.ts";
+import { type BalancedMember, resetFailure } from "./fakeBalancer.ts";
 
 const grpc = { announcesLeader: false, order: ["a"] as const };
 
@@ -13,7 +14,7 @@ const admitOnly = (...paths: readonly string[]): Partial<BalancedMember> => ({
 });
 
 function reset({ connections }: BalancedMember): void {
-  for (const connection of [...connections]) connection.onClose("reset");
+  for (const connection of [...connections]) connection.onClose(resetFailure);
 }
 
 test("a client stops asking for IDs behind a proxy that admits only keys", async (t) => {

@@ -1,4 +1,5 @@
 // Fake members behind one address, and a virtual clock for the client that connects to them.
+
 import type { TestContext } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { copyBytes, emptyBytes } from "../../../src/base/bytes.ts";
@@ -18,6 +19,7 @@ import type {
 } from "../../../src/client/connection/transport.ts";
 import { parsed } from "../../../src/client/kv/results.ts";
 import { realTime } from "../../../src/client/platform.ts";
+import { ConnectFailure } from "../../../src/net/connectFailure.ts";
 import { fencePath } from "../../../src/protocol/ordering/fence.ts";
 import { encodeHeaderIds, writeHeader } from "../../../src/protocol/proto/encodeResponses.ts";
 import { healthDetails } from "../../../src/protocol/proto/healthCodec.ts";
@@ -30,6 +32,8 @@ import { bytes, range, text } from "../fakeMember.ts";
 
 const helloPath = "/quorlet.Inspect/Hello";
 const statusPath = "/etcdserverpb.Maintenance/Status";
+
+export const resetFailure = new ConnectFailure("open", "ECONNRESET", "reset");
 
 type Outcome = Uint8Array | EtcdError | "closes" | undefined;
 
@@ -116,7 +120,7 @@ export class BalancedMember {
     const respond = (id: number, outcome: Outcome): void => {
       if (this.isFrozen || outcome === undefined) return;
       listener.onActivity();
-      if (outcome === "closes") listener.onClose("the server closed the connection");
+      if (outcome === "closes") listener.onClose(resetFailure);
       else if (outcome instanceof Uint8Array) listener.onResponse(id, outcome);
       else listener.onFailure(id, outcome);
     };
@@ -253,7 +257,9 @@ export class FakeBalancer {
 
   readonly dial: Dial = (url, listener) => {
     if (this.isDown) {
-      queueMicrotask(() => listener.onClose("connection refused"));
+      queueMicrotask(() =>
+        listener.onClose(new ConnectFailure("tcp", "ECONNREFUSED", "connection refused")),
+      );
       return;
     }
 

@@ -1,4 +1,5 @@
 // A client with the address of a load balancer, while the member behind it stops.
+
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import type { AddressInfo } from "node:net";
@@ -9,6 +10,7 @@ import { dialNode } from "../../../src/client/connection/nodeSocket.ts";
 import { Backoff } from "../../../src/client/connection/retry.ts";
 import { SocketChannel } from "../../../src/client/connection/socketChannel.ts";
 import type { Dial } from "../../../src/client/connection/transport.ts";
+import { ConnectFailure } from "../../../src/net/connectFailure.ts";
 import { noopStreamHandler, type UnaryCall } from "../../../src/server/api/call.ts";
 import { BatchServer } from "../../../src/server/listener/batchServer.ts";
 import { turnsUntil } from "../../support/turns.ts";
@@ -125,7 +127,7 @@ test("an earlier outage does not lengthen the pauses after a member has stopped"
   let attempts = 0;
   const dial: Dial = (_, listener) => {
     if (++attempts === 4) dialNode(undefined)(url, listener);
-    else setImmediate(() => listener.onClose("refused"));
+    else setImmediate(() => listener.onClose(new ConnectFailure("tcp", "ECONNREFUSED", "refused")));
   };
 
   const channel = new SocketChannel([url], dial);

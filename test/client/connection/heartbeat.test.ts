@@ -21,5 +21,5 @@ test("a connection ends after three intervals without a heartbeat", async (t) =>
     t.mock.timers.tick(heartbeatMs);
   }
 
-  assert.equal(channel.errors.get("m1"), "the member stopped responding");
+  assert.equal(channel.errors.get("m1")?.message, "the member stopped responding");
 });

@@ -1,15 +1,16 @@
 // A client never takes a cluster that shares no history with its own for a replacement.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { start } from "./balancedClient.ts";
-import type { BalancedMember } from "./fakeBalancer.ts";
+import { type BalancedMember, resetFailure } from "./fakeBalancer.ts";
 
 const own = { clusterId: "c1", historyId: "h1", lineage: ["h1", "h0"] };
 const unrelated = { clusterId: "c2", historyId: "h2", lineage: ["h2"] };
 
 function replace(member: BalancedMember, ids: Partial<BalancedMember>): void {
   Object.assign(member, ids);
-  for (const connection of [...member.connections]) connection.onClose("reset");
+  for (const connection of [...member.connections]) connection.onClose(resetFailure);
 }
 
 for (const announcesLeader of [true, false]) {

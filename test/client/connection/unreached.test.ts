@@ -1,11 +1,13 @@
 // The warning of a client whose calls wait for a cluster that it has never reached.
+
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { Client } from "../../../src/client/client.ts";
 import { asUser } from "../../../src/client/connection/authChannel.ts";
 import { SocketChannel } from "../../../src/client/connection/socketChannel.ts";
 import type { Dial } from "../../../src/client/connection/transport.ts";
-import { BalancedMember, useVirtualTime } from "./fakeBalancer.ts";
+import { ConnectFailure } from "../../../src/net/connectFailure.ts";
+import { BalancedMember, resetFailure, useVirtualTime } from "./fakeBalancer.ts";
 
 interface Setup {
   readonly isCommand?: boolean;
@@ -23,7 +25,11 @@ async function countWarnings(t: TestContext, use: Use, setup: Setup = {}): Promi
   let isListening = setup.wasReached ?? false;
 
   const dial: Dial = (_url, listener) => {
-    queueMicrotask(() => (isListening ? member.accept(listener) : listener.onClose("refused")));
+    queueMicrotask(() =>
+      isListening
+        ? member.accept(listener)
+        : listener.onClose(new ConnectFailure("tcp", "ECONNREFUSED", "refused")),
+    );
   };
   // A process warns once about the same endpoints.
   const channel = new SocketChannel([t.name], dial, {}, { warnsIfUnreached: !setup.isCommand });
@@ -31,7 +37,7 @@ async function countWarnings(t: TestContext, use: Use, setup: Setup = {}): Promi
 
   await pass(0);
   isListening = false;
-  for (const connection of [...member.connections]) connection.onClose("lost");
+  for (const connection of [...member.connections]) connection.onClose(resetFailure);
 
   use(client).catch(() => {});
   await pass(4_000);

@@ -7,6 +7,7 @@ import {
   type TransportListener,
   whenClosed,
 } from "../../../src/client/connection/transport.ts";
+import type { ConnectFailure, ConnectStep } from "../../../src/net/connectFailure.ts";
 import { BatchWriter, type OpenHead } from "../../../src/protocol/batch/callBatch.ts";
 import type { Packet, Receiver, SimSocket } from "./network.ts";
 import type { VirtualTime, VirtualTimer } from "./virtualTime.ts";
@@ -26,6 +27,10 @@ const unusedId = 2 ** 30;
 /** Shorter messages take no time on a link. */
 const countedBytesMin = 1_000;
 const batchWriter = new BatchWriter();
+
+/** The model also runs with earlier commits, which lack the class. */
+export const modelFailure = (step: ConnectStep, code: string, message: string): ConnectFailure =>
+  Object.assign(new Error(message), { step, code, proxyNote: "" });
 
 export class ClientSide implements Transport {
   readonly isGrpc: boolean;
@@ -53,11 +58,15 @@ export class ClientSide implements Transport {
     this.#time = time;
     this.isGrpc = platform === "grpc";
     this.hidesProgress = platform === "browser";
-    this.#handshakeTimer = time.after(timeoutMs, () => listener.onClose("the handshake timed out"));
+    const onTimeout = (): void =>
+      listener.onClose(modelFailure("upgrade", "TIMEOUT", "the handshake timed out"));
+    const onClose = (message: string): void =>
+      listener.onClose(modelFailure("open", "CLOSED", message));
+    this.#handshakeTimer = time.after(timeoutMs, onTimeout);
 
     socket.on("data", (packet) => this.#onPacket(packet));
-    socket.on("end", () => listener.onClose("the server closed the connection"));
-    socket.on("close", () => listener.onClose("the connection was lost"));
+    socket.on("end", () => onClose("the server closed the connection"));
+    socket.on("close", () => onClose("the connection was lost"));
     whenClosed(listener, () => socket.destroy());
 
     const greeting = { owner, connection: listener, isWebSocket: !this.isGrpc };

@@ -4,7 +4,7 @@ import { ClusterTracker } from "../../../src/gateway/follow/clusterTracker.ts";
 import type { Access } from "../../../src/gateway/follow/memberSession.ts";
 import { Gateway } from "../../../src/gateway/gateway.ts";
 import { parseUpstream } from "../../../src/gateway/upstreams.ts";
-import { ClientSide } from "./clientSide.ts";
+import { ClientSide, modelFailure } from "./clientSide.ts";
 import { ModelCluster, type ModelMember } from "./cluster.ts";
 import { MemberSide } from "./memberSide.ts";
 import type { Meter } from "./meter.ts";
@@ -224,11 +224,12 @@ export class Routes {
         meter.onDial();
         const socket = this.#connectFromGateway(url);
         if (socket === undefined) {
-          this.#time.after(1, () => listener.onClose("connection refused"));
+          const refusal = modelFailure("tcp", "ECONNREFUSED", "connection refused");
+          this.#time.after(1, () => listener.onClose(refusal));
           return;
         }
 
-        onStep?.("", true);
+        onStep?.(modelFailure("upgrade", "TIMEOUT", "the handshake timed out"), true);
         const attempt = { time: this.#time, owner: "gateway", timeoutMs };
         new ClientSide(socket, listener, { ...attempt, platform: "grpc" });
       },

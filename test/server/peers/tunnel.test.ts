@@ -268,7 +268,7 @@ test("an error names what the proxy responded with", async (t) => {
 test("a refusal by the proxy's host does not count as the member's", async () => {
   await assert.rejects(dialTunnel("tunnel+http://127.0.0.1:1"), (error: NodeJS.ErrnoException) => {
     assert.match(error.message, /^the tunnel to .*ECONNREFUSED/);
-    return error.code === undefined;
+    return error.code === "PROXY_FAILED";
   });
 });
 
