@@ -30,6 +30,7 @@ const kinds = {
   TIMEOUT: temporary,
   CLOSED: temporary,
   MESSAGE_TOO_LARGE: temporary,
+  RETIRED_AT_ONCE: { ...lasting, remedy: "; a proxy must allow several requests on a connection" },
   NO_HTTP2: lasting,
   NO_CLUSTER_ID: temporary,
   OTHER_CLUSTER: lasting,
@@ -120,6 +121,26 @@ function findKind({ step, code }: ConnectFailure): Kind {
 }
 
 export const needsPerson = (failure: ConnectFailure): boolean => findKind(failure).needsPerson;
+
+export type EndpointFailure = readonly [endpoint: string, failure: ConnectFailure];
+
+/**
+ * Pairs each endpoint with its failure, if it has one. Those that need a person come first, because
+ * a host that was replaced long ago must not hide a refused certificate.
+ */
+export function listFailures(
+  endpoints: Iterable<string>,
+  findFailure: (endpoint: string) => ConnectFailure | undefined,
+): readonly EndpointFailure[] {
+  const found = [...endpoints].flatMap((endpoint): EndpointFailure[] => {
+    const failure = findFailure(endpoint);
+    return failure === undefined ? [] : [[endpoint, failure]];
+  });
+  return found.sort(([, a], [, b]) => Number(needsPerson(b)) - Number(needsPerson(a)));
+}
+
+export const describeFailures = (failures: readonly EndpointFailure[]): string =>
+  failures.map(([endpoint, { message }]) => `${endpoint}: ${message}`).join("; ");
 
 export const needsCertificates = (failure: ConnectFailure): boolean =>
   findKind(failure).needsCertificates === true;

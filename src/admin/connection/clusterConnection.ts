@@ -19,6 +19,9 @@ import { clampTimeoutMs, timerMsMax } from "../../client/numbers.ts";
 import {
   ConnectFailure,
   createFailure,
+  describeFailures,
+  type EndpointFailure,
+  listFailures,
   needsProxyLogin,
   toConnectFailure,
 } from "../../net/connectFailure.ts";
@@ -404,16 +407,15 @@ export class ClusterConnection {
 
   /** The last connection error of each endpoint; "" if there was none. */
   get connectionErrors(): string {
-    return this.#errors({ isLate: false });
+    return this.#describe(this.#listFailures({ isLate: false }));
   }
 
-  #errors(options: { readonly isLate: boolean }): string {
-    const reasons = [...this.#parsed.keys()].flatMap((text) => {
-      const reason = this.#findFailure(text, options)?.message;
-      if (!reason) return [];
-      return this.#parsed.size === 1 ? [reason] : [`${text}: ${reason}`];
-    });
-    return reasons.join("; ");
+  #listFailures(options: { readonly isLate: boolean }): readonly EndpointFailure[] {
+    return listFailures(this.#parsed.keys(), (text) => this.#findFailure(text, options));
+  }
+
+  #describe(failures: readonly EndpointFailure[]): string {
+    return this.#parsed.size === 1 ? (failures[0]?.[1].message ?? "") : describeFailures(failures);
   }
 
   #findFailure(text: string, options: { readonly isLate: boolean }): ConnectFailure | undefined {
@@ -433,11 +435,12 @@ export class ClusterConnection {
       this.#settings.failures?.set(endpoint, failure.message);
     }
 
-    const detail = lastError?.message ?? this.#errors({ isLate: true });
+    const failures = this.#listFailures({ isLate: true });
+    const detail = lastError?.message ?? this.#describe(failures);
     if (!this.#settings.hasDetailedErrors) {
-      const failures = this.endpoints.map((text) => this.#findFailure(text, { isLate: true }));
-      const causes = lastError ? [lastError.cause] : failures;
-      if (causes.some(hasIgnoredProxy)) this.#settings.warn?.(detail);
+      const isOutage = lastError === undefined || lastError.cause instanceof ConnectFailure;
+      const hasIgnoredProxy = failures.some(([, { proxyNote }]) => proxyNote !== "");
+      if (isOutage && hasIgnoredProxy) this.#settings.warn?.(detail);
       return deadlineExceeded();
     }
 
@@ -453,9 +456,6 @@ const endpointKey = (endpoint: Endpoint | undefined): string =>
     endpoint?.socketPath,
     endpoint?.tunnel?.isFallback === false ? endpoint.tunnel.url : "",
   ].join();
-
-const hasIgnoredProxy = (cause: unknown): boolean =>
-  cause instanceof ConnectFailure && cause.proxyNote !== "";
 
 const isLate = (error: unknown): boolean =>
   error instanceof EtcdError && error.code === StatusCode.deadlineExceeded;

@@ -2,7 +2,7 @@
 // thousands of helpers with the same `onError`.
 
 import { EtcdError, StatusCode } from "../../base/errors.ts";
-import { ConnectFailure } from "../../net/connectFailure.ts";
+import { ConnectFailure, needsPerson } from "../../net/connectFailure.ts";
 import { isTransient } from "../connection/retry.ts";
 import { realTime } from "../platform.ts";
 
@@ -22,8 +22,7 @@ export function isRepeated(onError: object, error: Error): boolean {
     recent.set(onError, reports);
   }
 
-  // This message names whichever member was tried last.
-  const kind = error.cause instanceof ConnectFailure ? "no connection" : error.message;
+  const kind = classifyOutage(error);
   if (reports.kinds.has(kind)) return true;
   reports.kinds.add(kind);
   return false;
@@ -32,6 +31,12 @@ export function isRepeated(onError: object, error: Error): boolean {
 /** Ensures that the next outage is reported at once. */
 export function forgetReports(onError: object): void {
   recent.delete(onError);
+}
+
+/** The failures of the endpoints may change with each attempt. One that needs a person is new. */
+function classifyOutage({ cause, message }: Error): string {
+  if (!(cause instanceof ConnectFailure)) return message;
+  return needsPerson(cause) ? cause.code : "no connection";
 }
 
 const isOutage = (error: Error): boolean =>

@@ -129,9 +129,10 @@ test("the client pings a retired connection whose call takes long", async (t) =>
 
 test("a proxy that retires every new connection is dialled with growing pauses", async (t) => {
   const pauses = t.mock.method(Backoff.prototype, "failed");
-  const { seen } = await connectThroughProxy(t, { requestsMax: 0 });
+  const { channel, seen } = await connectThroughProxy(t, { requestsMax: 0 });
 
   await turnsUntil(() => pauses.mock.calls.some(({ result = 0 }) => result > 40), "a long pause");
 
   assert.ok(seen.connectionCount <= pauses.mock.callCount());
+  assert.match(`${[...channel.errors.values()]}`, /retires each new connection/);
 });
