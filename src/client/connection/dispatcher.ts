@@ -1,6 +1,7 @@
 // Sends each call to the member that `MemberPool` chooses. If a member fails or is silent, reads are
 // repeated elsewhere, writes fail with `maybeApplied`, and streams end with UNAVAILABLE. Calls wait
 // while no member can accept them.
+
 import {
   type EtcdError,
   errNoLeader,
@@ -13,6 +14,7 @@ import { afterTurn, quietTimer, realTime } from "../platform.ts";
 import { onAbort } from "../signals.ts";
 import type { BatchStream } from "./batchStream.ts";
 import type { BatchChannelLimits } from "./channelLimits.ts";
+import { publish } from "./decisions.ts";
 import type {
   ConnectionHooks,
   MemberConnection,
@@ -79,9 +81,9 @@ export class Dispatcher {
       onCheck: options.onCheck,
       moveReads: (connection) => this.moveReads(connection),
       giveUp: (connection) => {
-        for (const call of connection.take(() => true)) {
-          this.#fail(call, unknownOutcome(errTimeoutLeaderFail));
-        }
+        const calls = connection.take(() => true);
+        if (calls.length > 0) publish("give-up-calls", connection, `calls: ${calls.length}`);
+        for (const call of calls) this.#fail(call, unknownOutcome(errTimeoutLeaderFail));
       },
     });
   }
