@@ -12,6 +12,7 @@ import { etcdDatabaseIn, importingName, nestedName } from "../storage/directory/
 import { lockDirectory, lockForReading } from "../storage/directory/dataDirLock.ts";
 import { logsIn } from "../storage/directory/logPlace.ts";
 import { markerName } from "../storage/directory/markerFile.ts";
+import { measureFreeBytes } from "../storage/fileSystemSpace.ts";
 import { makeDirectoryDurably, syncDirectoryAsync } from "../storage/syncDirectory.ts";
 import { isEtcdLogName } from "./etcdLog.ts";
 import type { RestoreOptions } from "./restore.ts";
@@ -72,8 +73,7 @@ async function stage({ dataDir, walDir }: InPlaceOptions, build: Build): Promise
     await fs.writeFile(path.join(staging, nestedName, "snap"), etcdBarrier);
     await syncDirectoryAsync(path.join(staging, nestedName));
 
-    const { bavail, bsize } = await fs.statfs(dataDir);
-    if (bavail * bsize < freeBytesMin) {
+    if (measureFreeBytes(dataDir) < freeBytesMin) {
       throw new Error(`less than ${freeBytesMin >> 20} MiB would be left on its device`);
     }
 

@@ -15,6 +15,8 @@ export interface MissingSpace {
   readonly folder: string;
   readonly needBytes: number;
   readonly freeBytes: number;
+  /** Whether the copy is a conversion, and not a defragmentation. */
+  readonly changesEngine: boolean;
 }
 
 export type EngineFailure =
@@ -74,10 +76,15 @@ function describeFailure(failure: EngineFailure): string {
 function describeNoSpace(space: MissingSpace | undefined): string {
   const reason = "no space left on the disk for the store";
   if (space === undefined) return reason;
-  const { folder, needBytes, freeBytes } = space;
+
+  const { folder, needBytes, freeBytes, changesEngine } = space;
+  const action = changesEngine ? "converting it for another engine" : "defragmenting it";
+  const alternative = changesEngine
+    ? "keep using the engine that wrote the store (--store-engine)"
+    : "start the member and compact its history first";
   return [
-    `${reason}: converting it for another engine takes ${sizeText(needBytes)} in ${folder}, beside the old store, and only ${sizeText(freeBytes)} are free`,
-    "Free some space, or keep using the engine that wrote the store (--store-engine).",
+    `${reason}: ${action} takes ${sizeText(needBytes)} in ${folder}, beside the old store, and only ${sizeText(freeBytes)} are free`,
+    `Free some space, or ${alternative}.`,
   ].join("\n");
 }
 

@@ -1,11 +1,14 @@
 // Small JSON files that are replaced atomically, even in a power cut.
-import { readFileSync } from "node:fs";
+import { readFileSync, statSync } from "node:fs";
 import fs from "node:fs/promises";
 import path from "node:path";
 import { attempt } from "../base/attempt.ts";
 import { errorCode } from "../base/builtins.ts";
 import { namingFile } from "../base/fileError.ts";
-import { syncDirectoryAsync, syncHandle } from "./syncDirectory.ts";
+import { syncDirectoryAsync, syncFileAsync, syncHandle } from "./syncDirectory.ts";
+
+/** A disk writes this much either completely or not at all. */
+const sectorBytes = 512;
 
 /** @throws {FileError} */
 export const readTextFile = (file: string): string =>
@@ -44,16 +47,56 @@ export async function writeJsonFile(
   await writeFileDurably(file, `${JSON.stringify(json, undefined, 2)}\n`);
 }
 
+/**
+ * Like `writeJsonFile`, for a file that every start changes. On a full disk it overwrites the file,
+ * which needs no free block. That is atomic too, since the file is one sector and keeps its size.
+ */
+export async function updateJsonFile(
+  file: string,
+  json: Readonly<Record<string, unknown>>,
+): Promise<void> {
+  try {
+    await writeJsonFile(file, json);
+  } catch (error) {
+    if (errorCode(error) !== "ENOSPC") throw error;
+    // Without its indentation, the text has room for longer values.
+    const text = Buffer.from(JSON.stringify(json));
+    const size = statSync(file, { throwIfNoEntry: false })?.size ?? 0;
+    if (text.length > size || size > sectorBytes) throw error;
+
+    const padded = Buffer.alloc(size, " ");
+    text.copy(padded);
+    await namingFile("write", file, () => fs.writeFile(file, padded, { flag: "r+" }));
+    await namingFile("write", file, () => syncWithName(file));
+  }
+}
+
 /** The parts of an iterable are produced one at a time, as they are written. */
 type Text = string | Iterable<string>;
 type Prepare = (handle: fs.FileHandle) => Promise<void>;
 
 /**
  * Writes a temporary file that only its owner can read, and renames it; durable on return.
+ * On a full disk, it still succeeds if the file already has the text.
+ *
  * @param prepare may change its owner and mode.
  */
 export const writeFileDurably = (file: string, text: Text, prepare?: Prepare): Promise<void> =>
-  namingFile("write", file, () => replaceFile(file, text, prepare));
+  namingFile("write", file, async () => {
+    try {
+      await replaceFile(file, text, prepare);
+    } catch (error) {
+      const isFull = errorCode(error) === "ENOSPC";
+      if (!isFull || prepare !== undefined || readIfPresent(file) !== text) throw error;
+      await syncWithName(file);
+    }
+  });
+
+/** A crash may have interrupted the last replacement before its rename was durable. */
+async function syncWithName(file: string): Promise<void> {
+  await syncFileAsync(file);
+  await syncDirectoryAsync(path.dirname(file));
+}
 
 async function replaceFile(file: string, text: Text, prepare?: Prepare): Promise<void> {
   const temporary = `${file}.tmp`;

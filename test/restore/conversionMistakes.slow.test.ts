@@ -2,7 +2,6 @@
 // changes.
 import assert from "node:assert/strict";
 import fs from "node:fs";
-import fsPromises from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { convertEtcd } from "../../src/restore/convertEtcd.ts";
@@ -194,7 +193,7 @@ test("a conversion that cannot proceed changes nothing", options, async (t) => {
   host.start("quorlet", []);
   await assertFails(host, new RegExp(`add --from-etcd=${dataDir}`));
 
-  const statfs = t.mock.method(fsPromises, "statfs", async () => ({ bavail: 1, bsize: 4_096 }));
+  const statfs = t.mock.method(fs, "statfsSync", () => ({ blocks: 100, bavail: 1, bsize: 4_096 }));
   await assert.rejects(convertEtcd(host), /less than 32 MiB/);
   statfs.mock.restore();
   assert.deepEqual(visible(), ["member"]);

@@ -2,6 +2,7 @@
 // issues the certificates, and records the member's first start and its removal.
 
 import { setTimeout as sleep } from "node:timers/promises";
+import { errorCode } from "../../base/builtins.ts";
 import { StartError } from "../../base/startError.ts";
 import type { PlannedMember } from "../../cluster/joining.ts";
 import { markSecured } from "../../cluster/securedDirectory.ts";
@@ -86,7 +87,7 @@ export class SecuredMember {
     try {
       // The process that held the lock may have left the cluster.
       await local.actionFor("serve");
-      await local.pki.renew(subject);
+      await this.#renewCertificates(subject);
       await local.update(deriveMemberUrls(config));
     } catch (error) {
       throw error instanceof StartError ? error : DataDirError.from(local.pki.path, error);
@@ -105,6 +106,17 @@ export class SecuredMember {
         changePolicy: { addsLearnersWhileDegraded: true, requiresTls: true },
       }),
     };
+  }
+
+  /** A member must start on a full disk, so that the disk can be freed. */
+  async #renewCertificates(subject: MemberSubject): Promise<void> {
+    const { pki } = this.#local;
+    try {
+      await pki.renew(subject);
+    } catch (error) {
+      if (errorCode(error) !== "ENOSPC" || !pki.hasValidCertificates) throw error;
+      printWarning(`using the member's previous certificates: ${errorReason(error)}`);
+    }
   }
 
   /** The member has opened its data, so from now on an empty directory means that it was lost. */

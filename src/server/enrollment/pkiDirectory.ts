@@ -4,6 +4,7 @@ import { createHash, createPrivateKey, X509Certificate } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import path from "node:path";
+import { attempt } from "../../base/attempt.ts";
 import { isSystemError } from "../../base/fileError.ts";
 import { StartError } from "../../base/startError.ts";
 import { readTextFile, writeFileDurably } from "../../storage/jsonFile.ts";
@@ -72,6 +73,14 @@ export class PkiDirectory {
       | typeof journalName,
   ): string {
     return path.join(this.path, name);
+  }
+
+  /** Whether the member's own certificates exist, and have not expired. */
+  get hasValidCertificates(): boolean {
+    return (["peer", "server"] as const).every((name) => {
+      const certificate = attempt(() => new X509Certificate(this.read(name).cert));
+      return certificate !== undefined && certificate.validToDate.getTime() > Date.now();
+    });
   }
 
   get hasAuthorities(): boolean {
@@ -161,9 +170,10 @@ export class PkiDirectory {
     const { rotation } = this.readTrust();
     const phase = rotation?.phase ?? Phase.complete;
 
+    // The peer certificate is last, because its age decides when both are renewed.
     for (const [name, ca, purposes] of [
-      ["peer", "peer-ca", ["serverAuth", "clientAuth"]],
       ["server", "client-ca", ["serverAuth"]],
+      ["peer", "peer-ca", ["serverAuth", "clientAuth"]],
     ] as const) {
       const issuer = this.issuer(ca, rotation);
       if (rotation) await this.saveAuthority(ca, issuer, acceptedAuthorities(rotation, ca));

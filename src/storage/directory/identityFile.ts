@@ -1,7 +1,7 @@
 // identity.json: what one member must remember between its starts.
 import fs from "node:fs/promises";
 import path from "node:path";
-import { readJson, writeJsonFile } from "../jsonFile.ts";
+import { readJson, updateJsonFile } from "../jsonFile.ts";
 import { syncDirectoryAsync } from "../syncDirectory.ts";
 import { DataDirError } from "./dataDirError.ts";
 
@@ -56,5 +56,5 @@ export async function createMemberDirectory(directory: string): Promise<void> {
 }
 
 export async function writeIdentity(directory: string, identity: Identity): Promise<void> {
-  await writeJsonFile(path.join(directory, identityName), { ...identity });
+  await updateJsonFile(path.join(directory, identityName), { ...identity });
 }

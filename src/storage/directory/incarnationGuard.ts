@@ -21,7 +21,7 @@ export class IncarnationGuard {
   readonly #incarnation: number;
   readonly #clock: Clock;
   #validUntilMs = Number.NEGATIVE_INFINITY;
-  /** The file as it was last read. It is replaced, never changed in place. */
+  /** The file as it was last read. It is replaced, or overwritten if the disk is full. */
   #lastFileStat = { ino: 0, mtimeMs: 0 };
 
   /** @param directory the member's directory. */

@@ -10,7 +10,7 @@ import { existsSync } from "node:fs";
 import fs from "node:fs/promises";
 import path from "node:path";
 import { type MemberId, parseHexId } from "../../base/brand.ts";
-import { readJson, writeJsonFile } from "../jsonFile.ts";
+import { readJson, updateJsonFile } from "../jsonFile.ts";
 import { makeDirectoryDurably, syncDirectoryAsync, syncFileAsync } from "../syncDirectory.ts";
 import { DataDirError } from "./dataDirError.ts";
 
@@ -181,7 +181,10 @@ async function readOwnerFile(directory: string): Promise<LogOwnership | undefine
 }
 
 async function writeOwnerFile(directory: string, owner: LogOwnership): Promise<void> {
-  await writeJsonFile(path.join(directory, ownerFileName), { ...owner, id: owner.id.toString(16) });
+  await updateJsonFile(path.join(directory, ownerFileName), {
+    ...owner,
+    id: owner.id.toString(16),
+  });
 }
 
 function foreignLogError(

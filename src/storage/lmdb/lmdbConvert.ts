@@ -9,11 +9,14 @@ import type { Log, OnProgress } from "../../base/ports.ts";
 import { Table } from "../engine.ts";
 import { EngineFault, type MissingSpace } from "../engineFault.ts";
 import { inheritOwner } from "../fileOwner.ts";
+import { measureFreeBytes } from "../fileSystemSpace.ts";
 import { syncFile } from "../syncDirectory.ts";
 import type { LmdbAddon, LmdbEnv } from "./lmdbAddon.ts";
 import { dataName, replaceStoreFile } from "./lmdbBoot.ts";
-import { freeBytes, toEngineFault } from "./lmdbFault.ts";
+import { prepareStoreDirectory } from "./lmdbDirectory.ts";
+import { fullBelowBytes, toEngineFault } from "./lmdbFault.ts";
 import { checkOwner, checkOwnerRow, type StoreOwner } from "./lmdbOwner.ts";
+import { readDataVersion } from "./lmdbPages.ts";
 import { frameRow, RowPacker } from "./lmdbRows.ts";
 import { withLmdbTrees } from "./lmdbScan.ts";
 import { openTables } from "./lmdbTables.ts";
@@ -68,24 +71,25 @@ function writeConverted(trees: LmdbTrees, addon: LmdbAddon, options: ConvertOpti
     return true;
   });
 
-  const newDirectory = convertedDirectory(directory);
-  fs.mkdirSync(newDirectory, { recursive: true, mode: 0o700 });
-  // The member must be able to remove what a crash leaves here.
-  inheritOwner({ file: newDirectory, reference: directory });
-
   const usedBytes = trees.usedBytes();
   const space = {
     folder: path.dirname(directory),
-    needBytes: usedBytes,
-    freeBytes: freeBytes(newDirectory),
+    needBytes: Math.max(usedBytes, fullBelowBytes),
+    freeBytes: measureFreeBytes(directory),
+    changesEngine: readDataVersion(path.join(directory, dataName)) !== addon.dataVersion,
   };
-  if (space.freeBytes < usedBytes) throw new EngineFault({ kind: "noSpace", space });
+  if (space.freeBytes < space.needBytes) throw new EngineFault({ kind: "noSpace", space });
 
   options.log.info("converting the store for another engine", {
     engine: addon.name,
     MiB: mebibytes(usedBytes),
   });
+  const newDirectory = convertedDirectory(directory);
   try {
+    prepareStoreDirectory(newDirectory);
+    // The member must be able to remove what a crash leaves here.
+    inheritOwner({ file: newDirectory, reference: directory });
+
     const mapBytes = mapPerByte * usedBytes + mapSlackBytes;
     const env = addon.open({ directory: newDirectory, mapBytes });
     try {

@@ -5,7 +5,6 @@
 // therefore always closes its engine and waits for it before it ends. Code that wants to terminate
 // the thread must close its gate first.
 
-import fs from "node:fs";
 import path from "node:path";
 import { AssertionFailure, assert } from "../../base/assert.ts";
 import { attempt } from "../../base/attempt.ts";
@@ -22,13 +21,15 @@ import {
 import { checkBatch } from "../engineBatch.ts";
 import { EngineFault } from "../engineFault.ts";
 import type { StoreEngine } from "../engineNames.ts";
+import { measureFreeBytes } from "../fileSystemSpace.ts";
 import { useNativeCrc } from "../wal/nativeCrc.ts";
 import { type ColdReadsOptions, LmdbColdReads, ReadWeight } from "./coldReads.ts";
 import { chooseAddon } from "./engineChoice.ts";
 import type { LmdbAddon, LmdbCursor, LmdbEnv, LmdbReader } from "./lmdbAddon.ts";
 import { planBatch } from "./lmdbAppend.ts";
 import { storeFileIn } from "./lmdbBoot.ts";
-import { freeBytes, fullBelowBytes, toEngineFault } from "./lmdbFault.ts";
+import { prepareStoreDirectory } from "./lmdbDirectory.ts";
+import { cutShortBelowBytes, fullBelowBytes, toEngineFault } from "./lmdbFault.ts";
 import { LmdbFile } from "./lmdbFile.ts";
 import { LmdbLookup, longValueBytesMax } from "./lmdbLookup.ts";
 import { checkOwner, type StoreOwner } from "./lmdbOwner.ts";
@@ -91,6 +92,8 @@ export class LmdbEngine implements Engine {
   #busy = false;
   /** The last batch failed because the disk was full. */
   #wasFull = false;
+  /** The batch in progress repeats such a batch, and began with ample space. */
+  #hadSpace = false;
   #closed = false;
   /** The number of rows deleted since the last `trim`. */
   #deletedRows = 0;
@@ -113,7 +116,7 @@ export class LmdbEngine implements Engine {
     this.#gate = options.gate ?? new ThreadGate();
     this.#checked = new Set(options.isChecked === true ? Object.values(Table) : []);
 
-    makeDirectory(options.directory);
+    prepareStoreDirectory(options.directory);
     this.#addon = chooseAddon(options.engine ?? "auto", readDataVersion(this.#file));
     const { env, reader, mapBytes, pageBytes } = openStore(this.#addon, options);
     this.#env = env;
@@ -240,7 +243,7 @@ export class LmdbEngine implements Engine {
     }
 
     const { allocatedBytes, inUseBytes } = this.size();
-    if (2 * inUseBytes > allocatedBytes || freeBytes(this.#directory) < fullBelowBytes) {
+    if (2 * inUseBytes > allocatedBytes || measureFreeBytes(this.#directory) < fullBelowBytes) {
       return false;
     }
 
@@ -367,7 +370,9 @@ export class LmdbEngine implements Engine {
 
     try {
       if (error instanceof AssertionFailure) throw error;
-      const fault = error === null ? undefined : toEngineFault(error, this.#directory);
+      const fault =
+        error === null ? undefined : toEngineFault(error, this.#directory, this.#hadSpace);
+      this.#hadSpace = false;
       this.#wasFull = fault?.failure.kind === "noSpace";
       done(fault);
     } finally {
@@ -378,9 +383,11 @@ export class LmdbEngine implements Engine {
 
   /** LMDB may reject all writes after ENOSPC. @throws {EngineFault} while the disk is full. */
   #recover(bytes: number): void {
-    if (freeBytes(this.#directory) < bytes + fullBelowBytes) {
-      throw new EngineFault({ kind: "noSpace" });
-    }
+    const freeBytes = measureFreeBytes(this.#directory);
+    if (freeBytes < bytes + fullBelowBytes) throw new EngineFault({ kind: "noSpace" });
+
+    // The pages of a batch may be half empty.
+    this.#hadSpace = freeBytes >= 2 * (bytes + cutShortBelowBytes);
     this.reopen(() => {});
     this.#wasFull = false;
   }
@@ -466,13 +473,5 @@ function openStore(addon: LmdbAddon, { directory, owner, ...options }: LmdbOptio
     // The failure to open it is the one to report.
     attempt(() => env?.close());
     throw toEngineFault(error, directory);
-  }
-}
-
-function makeDirectory(directory: string): void {
-  try {
-    fs.mkdirSync(directory, { recursive: true, mode: 0o700 });
-  } catch (error) {
-    throw toEngineFault(error, path.dirname(directory));
   }
 }

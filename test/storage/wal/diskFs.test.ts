@@ -210,9 +210,7 @@ test("a spare file without zeros keeps its space when another file fills the dis
 
   // The disk may also fill up after the check of its free space.
   const space = { ...fs.statfsSync(mount), bavail: bytes };
-  t.mock.method(fs, "statfs", (_path: string, done: (error: null, space: object) => void) =>
-    done(null, space),
-  );
+  t.mock.method(fs.promises, "statfs", async () => space);
   assert.match(`${await prepared(disk, bytes, false)}`, /ENOSPC.*write/);
   assert.deepEqual(spares(path.join(mount, "log")), []);
 });
