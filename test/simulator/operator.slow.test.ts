@@ -23,6 +23,7 @@ test("an operator's mistakes keep the rules, and the advice leads to a healthy c
     "corrected",
     "forced",
     "forceInterrupted",
+    "forceSuspended",
     "frozenHost",
     "majorityEmptied",
     "oldMajority",

@@ -7,6 +7,7 @@ import {
   type EtcdError,
   errImpossibleChange,
   errLearnerNotReady,
+  errNoSpace,
   errTimeout,
   errTimeoutLeaderFail,
   errTooManyRequests,
@@ -101,10 +102,11 @@ export class Changes {
     this.#promotionWaitTicks = Math.ceil(promotionWaitMs / timing.tickMs);
   }
 
-  /** Rejects within the call if the request is invalid or too many are waiting. */
+  /** Rejects within the call if the request is invalid, cannot be stored, or too many are waiting. */
   add(request: ChangeRequest, completion: Completion<readonly MemberInfo[]>): void {
     const rejection = shapeRejection(request, this.#context.settings.changePolicy);
     if (rejection !== undefined) completion.onRejected(rejection);
+    else if (this.#context.state.current.isReadOnly) completion.onRejected(errNoSpace);
     else if (this.#waiting.length >= changesWaitingMax) completion.onRejected(errTooManyRequests);
     else this.#waiting.push({ request, completion, createdTick: this.#tick });
   }

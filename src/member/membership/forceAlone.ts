@@ -67,14 +67,17 @@ export function forceAlone(
   log.warn("continuing without the other members", { self, removed: changes.length });
 }
 
+/** The last entry whose changes the store has completely. */
+export function readStoredIndex(engine: Engine): number {
+  const saved = engine.get(Table.meta, savedStateKey);
+  return saved === undefined ? 0 : decodeSavedState(saved).applied.index;
+}
+
 /** The members in the store, and those that later entries of the log add or move. */
 export function recordedMembers(log: RaftLog, engine: Engine): readonly MemberAttributes[] {
   const members = [...Members.load(engine).all()];
-  const saved = engine.get(Table.meta, savedStateKey);
-  const applied = saved === undefined ? 0 : decodeSavedState(saved).applied.index;
-
   const to = LogIndex(log.lastIndex() + 1);
-  let from = Math.max(applied + 1, log.firstIndex());
+  let from = Math.max(readStoredIndex(engine) + 1, log.firstIndex());
   while (from < to) {
     const entries = log.entries({ from: LogIndex(from), to, bytesMax: readBytesMax });
     for (const { kind, data } of entries) {

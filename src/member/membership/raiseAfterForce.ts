@@ -10,7 +10,8 @@
 //   4. The log is emptied.
 //
 // Until step 4, the log ends with the entries of the force. Every start that finds them repeats the
-// steps from 2, with or without the flag, before the member campaigns.
+// steps from 2, with or without the flag, before the member campaigns. If the disk has no space for
+// a step, suspendedForce.ts takes over.
 import { assert } from "../../base/assert.ts";
 import { LogIndex } from "../../base/brand.ts";
 import { EntryKind } from "../../raft/types.ts";

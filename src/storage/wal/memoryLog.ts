@@ -1,5 +1,5 @@
-// The log in memory: for clusters without a disk, and for the simulator, which can delay
-// completions and crash it.
+// The log in memory: for a member that must not change its disk, and for the simulator, which can
+// delay completions and crash it.
 import { assert } from "../../base/assert.ts";
 import { LogIndex, Term } from "../../base/brand.ts";
 import {
@@ -41,7 +41,7 @@ interface PendingSave {
 }
 
 export class MemoryLog implements RaftLog {
-  readonly isOutOfSpace = false;
+  readonly isOutOfSpace: boolean = false;
   readonly #options: MemoryLogOptions;
   /** The state that reads see. */
   #current: Contents;

@@ -14,9 +14,17 @@ export interface SharedDiskHooks {
   defer(run: () => void): void;
 }
 
+/** More than one compaction of a log with the default bounds removes. */
+const removedFilesMax = 64;
+
 export class SharedDisk implements LogDisk {
   readonly #files: SharedFiles;
   readonly #hooks: SharedDiskHooks;
+  /**
+   * The buffers of removed files, for reuse. Their memory would be freed only by a full garbage
+   * collection of the main thread, which may be idle.
+   */
+  readonly #removed: SharedArrayBuffer[] = [];
 
   constructor(files: SharedFiles, hooks: SharedDiskHooks) {
     this.#files = files;
@@ -34,10 +42,7 @@ export class SharedDisk implements LogDisk {
   }
 
   create(name: string, head: Uint8Array, bytes: number): SegmentFile {
-    // V8 maps a growable buffer itself, so only the written pages are resident. malloc would clear
-    // all of a block that it reuses.
-    const options = { maxByteLength: bytes };
-    const buffer: SharedArrayBuffer = Reflect.construct(SharedArrayBuffer, [bytes, options]);
+    const buffer = this.#allocate(bytes);
     new Uint8Array(buffer).set(head);
 
     this.#files.set(name, buffer);
@@ -53,14 +58,35 @@ export class SharedDisk implements LogDisk {
     if (buffer === undefined) return;
     this.#files.set(to, buffer);
     this.#hooks.onCreate(to, buffer);
-    this.remove(from);
+    this.#files.delete(from);
+    this.#hooks.onRemove(from);
   }
 
   remove(name: string): void {
-    if (this.#files.delete(name)) this.#hooks.onRemove(name);
+    const buffer = this.#files.get(name);
+    if (buffer === undefined) return;
+    this.#files.delete(name);
+    this.#hooks.onRemove(name);
+
+    this.#removed.push(buffer);
+    if (this.#removed.length > removedFilesMax) this.#removed.shift();
   }
 
   close(): void {}
+
+  /** @returns a buffer of zeros. */
+  #allocate(bytes: number): SharedArrayBuffer {
+    const at = this.#removed.findLastIndex(({ byteLength }) => byteLength === bytes);
+    const [reused] = at < 0 ? [] : this.#removed.splice(at, 1);
+    if (reused !== undefined) {
+      new Uint8Array(reused).fill(0);
+      return reused;
+    }
+
+    // V8 maps a growable buffer itself, so only the written pages are resident. malloc would clear
+    // all of a block that it reuses.
+    return Reflect.construct(SharedArrayBuffer, [bytes, { maxByteLength: bytes }]);
+  }
 }
 
 class SharedSegment implements SegmentFile {

@@ -4,7 +4,13 @@ import type { MemberId } from "../../../src/base/brand.ts";
 import { silentLog } from "../../../src/base/ports.ts";
 import type { Prng } from "../../../src/base/prng.ts";
 import { ExcludedError } from "../../../src/member/agreement/handshakes.ts";
-import { bootMember, type LocalPorts, loadState, runForce } from "../../../src/member/boot.ts";
+import {
+  bootMember,
+  type LocalPorts,
+  loadState,
+  runForce,
+  shortenLogForForce,
+} from "../../../src/member/boot.ts";
 import { defaultTiming, type MemberEvent } from "../../../src/member/events.ts";
 import type { Member } from "../../../src/member/member.ts";
 import { NotForcedError } from "../../../src/member/membership/forceAlone.ts";
@@ -16,7 +22,13 @@ import { RestoreMismatchError } from "../../../src/state/apply/restoredState.ts"
 import type { MemoryBackend } from "../../../src/storage/memory/memoryBackend.ts";
 import type { MemoryLog } from "../../../src/storage/wal/memoryLog.ts";
 import type { Exit } from "./hosts.ts";
-import { checkForced, readSurvivor, writeUntilPowerCut } from "./interruptedForce.ts";
+import {
+  checkForced,
+  checkSuspended,
+  readSurvivor,
+  type SurvivorState,
+  writeUntilPowerCut,
+} from "./interruptedForce.ts";
 
 export interface DataDirectory {
   readonly clusterId: bigint;
@@ -29,12 +41,14 @@ export interface DataDirectory {
   backend: MemoryBackend;
 }
 
+export type ForceEvent = "forceInterrupted" | "forceSuspended";
+
 interface HostParts {
   readonly queue: EventQueue;
   readonly random: Prng;
   /** Whether the log is compacted after a few entries, so that members receive snapshots. */
   readonly compacts: boolean;
-  readonly onForceInterrupted: () => void;
+  readonly onForce: (event: ForceEvent) => void;
 }
 
 const tickUs = defaultTiming.tickMs * 1_000;
@@ -63,7 +77,7 @@ export class SimulatedHost {
   }
 
   start(directory: DataDirectory, forceAlone: boolean): void {
-    const { random, onForceInterrupted } = this.#parts;
+    const { random, onForce } = this.#parts;
     const { id, log, backend } = directory;
     const survivor = forceAlone ? readSurvivor(id, log, backend.engine) : undefined;
 
@@ -71,11 +85,11 @@ export class SimulatedHost {
     this.exit = undefined;
     this.links = [];
     try {
-      this.member = this.#boot(directory, forceAlone);
+      this.member = this.#boot(directory, forceAlone, survivor);
       while (this.member === undefined) {
-        onForceInterrupted();
+        onForce("forceInterrupted");
         this.stop();
-        this.member = this.#boot(directory, forceAlone && random.oneIn(2));
+        this.member = this.#boot(directory, forceAlone && random.oneIn(2), survivor);
       }
     } catch (error) {
       this.stop();
@@ -88,9 +102,13 @@ export class SimulatedHost {
     this.#tickLater(this.member, random.integer(tickUs));
   }
 
-  /** @returns undefined if the power has failed during a force. */
-  #boot(directory: DataDirectory, forceAlone: boolean): Member | undefined {
-    const { queue, random, compacts } = this.#parts;
+  /** @returns undefined if a force was interrupted. */
+  #boot(
+    directory: DataDirectory,
+    forceAlone: boolean,
+    survivor: SurvivorState | undefined,
+  ): Member | undefined {
+    const { queue, random, compacts, onForce } = this.#parts;
     const { clusterId, id, logId, members, isImported, backend } = directory;
     const attributes = { logId, name: this.name, clientUrls: [] };
     const incarnation = 1 + queue.nowUs;
@@ -112,7 +130,14 @@ export class SimulatedHost {
 
     const loaded = loadState(config, ports);
     const writes = runForce(config, ports, loaded);
-    if (!writeUntilPowerCut(writes, backend.engine, random)) return undefined;
+    const isComplete = writeUntilPowerCut(writes, backend.engine, random, {
+      shortenLog: () => shortenLogForForce(config, ports, loaded),
+      serveReads: () => {
+        onForce("forceSuspended");
+        checkSuspended(config, ports, loaded, survivor);
+      },
+    });
+    if (!isComplete) return undefined;
     return bootMember(config, { ...ports, link: this.#link(id) }, loaded);
   }
 

@@ -25,7 +25,7 @@ import { allHosts } from "./operator.ts";
 import { fillDirectory } from "./restoredDirectory.ts";
 import { runSequence } from "./sequence.ts";
 import { SimulatedEtcd } from "./simulatedEtcd.ts";
-import { type DataDirectory, SimulatedHost } from "./simulatedHost.ts";
+import { type DataDirectory, type ForceEvent, SimulatedHost } from "./simulatedHost.ts";
 
 const electionUs = defaultTiming.tickMs * defaultTiming.electionTicks * 1_000;
 const pollUs = 10_000;
@@ -34,7 +34,7 @@ const kinds = ["flags", "flags", "import", "import", "conversion"] as const;
 export function checkOperatorSequence(world: Pick<World, "sites" | "trace">, seed: number): void {
   const random = new Prng(seed);
   const { done } = runSequence({
-    hosts: new SimulatedHosts(random, () => world.sites.count("operator.forceInterrupted")),
+    hosts: new SimulatedHosts(random, (event) => world.sites.count(`operator.${event}`)),
     random,
     trace: (line) => {
       if (world.trace.on) world.trace.line(`operator: ${line}`);
@@ -67,13 +67,13 @@ export class SimulatedHosts implements Hosts {
   readonly #keys: string[] = [];
   #lastId = 100n;
 
-  constructor(random: Prng, onForceInterrupted = (): void => {}) {
+  constructor(random: Prng, onForce = (_event: ForceEvent): void => {}) {
     this.kind = kinds[random.integer(kinds.length)] ?? "flags";
     this.isGrown = this.kind === "flags" && random.oneIn(3);
     this.unreachableHost = random.oneIn(4) ? random.integer(allHosts.length) : undefined;
     this.#random = random;
 
-    const parts = { queue: this.#queue, random, compacts: random.oneIn(2), onForceInterrupted };
+    const parts = { queue: this.#queue, random, compacts: random.oneIn(2), onForce };
     this.#hosts = allHosts.map((host) => new SimulatedHost(`h${host}`, parts));
     this.#spare = new SimulatedHost("spare", parts);
   }
