@@ -159,6 +159,38 @@ test("a member predicts the limit that it reaches first, and warns an hour befor
   assert.equal(forecasts()[0]?.secondsLeft, Infinity);
 });
 
+test("a member gives no warning while it expects an early compaction first", () => {
+  const sized = new SizedCluster(disksOf(1_000), { initialRetentionMin: "1h" });
+  const numbers = () => sized.leader.internals.numbers();
+  const warning = "at this rate the database reaches the reserve of its disk within the hour";
+  const writeFor = (minutes: number): void => {
+    for (let i = 0; i < 12 * minutes; i++) {
+      sized.finish(put(sized.leader, "key", Buffer.alloc(5 * kib)), 50);
+    }
+  };
+
+  writeFor(3);
+  assert.ok((numbers().spaceForecasts[0]?.secondsLeft ?? Infinity) < 3_600);
+  assert.equal(numbers().expectsEarlyCompaction, true);
+  assert.equal(sized.findTimes(warning).length, 0);
+
+  // All of this history is within the minimum.
+  writeFor(6);
+  assert.equal(numbers().expectsEarlyCompaction, false);
+  assert.equal(sized.findTimes(warning).length, 1);
+});
+
+test("a member reports the time since the last compaction", () => {
+  const sized = new SizedCluster(disksOf(4_000));
+  const uncompactedSec = (): number => Math.round(sized.leader.internals.numbers().uncompactedSec);
+  sized.writeUpTo(3);
+  sized.cluster.tick(600);
+  assert.ok(uncompactedSec() >= 60);
+
+  assert.equal(sized.finish(compact(sized.leader, sized.revision), 100), "compact");
+  assert.equal(uncompactedSec(), 10);
+});
+
 test("a new cluster records its default retention-min once", () => {
   const sized = new SizedCluster(disksOf(Infinity), { initialRetentionMin: "1h" });
   const minimum = () => sized.leader.internals.applier.config.values.retentionMin;
