@@ -47,7 +47,7 @@ export function byCompareResults(store: Store, request: TxnRequest): Decide | un
   return (guard) => {
     const checked = byGuard.get(guard);
     if (checked?.failed.some(isUnchanged)) return false;
-    const { all, dead } = store.read.countDead(keyRange(guard.key, guard.rangeEnd));
+    const { all, dead } = store.read.countVisited(keyRange(guard.key, guard.rangeEnd));
     if (all === dead) return holdsForMissingKey(guard);
     if (checked?.isComplete !== true) return holds(store, guard);
     return keys ? holdsForKeys(store, guard, keys) : holdsForNewer(store, guard, revision);

@@ -7,6 +7,7 @@ import { type LeaseId, noLease, Revision } from "../../base/brand.ts";
 import { type ByteSpan, spanOf } from "../../base/bytes.ts";
 import { type KeyValueSpans, rowValue, toKeyValueSpans } from "../../protocol/proto/row.ts";
 import type { SlotList } from "./deletedKeys.ts";
+import { latestRevision } from "./index/deadChunks.ts";
 import type { KeyVersion } from "./index/keyHistory.ts";
 import { noKey } from "./index/keyTable.ts";
 import type { KeyBounds } from "./index/sortedKeys.ts";
@@ -142,7 +143,7 @@ export class WriteTxn {
     }
 
     const liveSlots: number[] = [];
-    index.visit(range, (slot) => {
+    index.visitSince(range, latestRevision, (slot) => {
       if (index.isAlive(slot)) liveSlots.push(slot);
       return liveSlots.length < count;
     });

@@ -46,7 +46,7 @@ export function hasLongCompares(store: Store, request: TxnRequest, bounds: ReadB
   let keys = 0;
   let rows = 0;
   for (const guard of guards) {
-    const { all, dead } = store.read.countDead(keyRange(guard.key, guard.rangeEnd));
+    const { all, dead } = store.read.countVisited(keyRange(guard.key, guard.rangeEnd));
     keys += all;
     if (keys >= bounds.singleStepKeysMax) return true;
     if (readsRows(guard)) rows += all - dead;

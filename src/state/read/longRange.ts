@@ -143,7 +143,8 @@ export function keysToScan(store: Store, request: RangeRequest): number {
   if (countOnly && isCurrent) return 0;
   if (sortTarget === Target.value && !countOnly) return Number.POSITIVE_INFINITY;
 
-  const { dead, all } = store.read.countDead(keyRange(key, rangeEnd));
+  const readRevision = isCurrent ? undefined : revision;
+  const { dead, all } = store.read.countVisited(keyRange(key, rangeEnd), readRevision);
   const stopsAtLimit = limit > 0 && isCurrent && isByKey(request);
   return stopsAtLimit ? Math.min(all, limit + dead) : all;
 }

@@ -89,7 +89,7 @@ function txnKeysToScan(store: Store, { compare, success, failure }: TxnRequest):
 }
 
 function guardedKeys(store: Store, { key, rangeEnd }: Compare): number {
-  return rangeEnd.length === 0 ? 1 : store.read.countDead(keyRange(key, rangeEnd)).all;
+  return rangeEnd.length === 0 ? 1 : store.read.countVisited(keyRange(key, rangeEnd)).all;
 }
 
 const selectRanges = (ops: readonly RequestOp[]): readonly RangeRequest[] =>

@@ -162,6 +162,20 @@ export const backgroundMutants: readonly Mutant[] = [
     replace: ``,
   },
   {
+    name: "dead chunks: a read at a past revision skips keys that were deleted later",
+    trap,
+    file: "src/state/mvcc/index/sortedKeys.ts",
+    find: `    chunk.dead++;\n    chunk.lastDeletion = main;`,
+    replace: `    chunk.dead++;`,
+  },
+  {
+    name: "dead chunks: a group stays skipped after one of its keys is created again",
+    trap,
+    file: "src/state/mvcc/index/deadChunks.ts",
+    find: `this.#groups[group] = undefined;`,
+    replace: `return;`,
+  },
+  {
     name: "a split chunk keeps the codes of other keys",
     trap,
     file: "src/state/mvcc/index/sortedKeys.ts",

@@ -219,7 +219,7 @@ const longDeletions: readonly Mutant[] = [
     name: "deleted keys in a snapshot count as live",
     trap: "own",
     file: "src/state/mvcc/index/index.ts",
-    find: `this.#sorted.noteDead(slot, isPut ? -1 : 1);`,
+    find: `if (!this.isAlive(slot)) this.#sorted.noteRevived(slot);`,
     replace: `return;`,
   },
   {

@@ -229,8 +229,13 @@ test("reads of few keys and small rows complete in one step", () => {
     range.end();
   }
 
-  for (let i = 0; i < 2 * singleStepKeysMax; i++) harness.delete(keyOf(i));
+  for (let i = 0; i < 2 * singleStepKeysMax; i++) {
+    if (i % 100 !== 99) harness.delete(keyOf(i));
+  }
   assert.ok(begin({ limit: 1 }) instanceof ReadTask, "dead keys have to be passed");
+
+  for (let i = 0; i < 2 * singleStepKeysMax; i++) harness.delete(keyOf(i));
+  assert.ok(!(begin({ limit: 1 }) instanceof ReadTask), "dead chunks are skipped");
 
   for (let i = 0; i < 8; i++) harness.put(keyOf(i), "v".repeat(singleStepBytesMax / 4));
   const few = { rangeEnd: bytes(keyOf(100)) };

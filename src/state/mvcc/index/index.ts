@@ -8,6 +8,7 @@ import { type ByteSpan, fromLatin1, spanOf } from "../../../base/bytes.ts";
 import type { OnProgress } from "../../../base/ports.ts";
 import type { SlotList } from "../deletedKeys.ts";
 import { LongDeletes } from "../longDeletes.ts";
+import { earliestRevision } from "./deadChunks.ts";
 import type { HashSeed } from "./keyHash.ts";
 import { type Drop, KeyHistories, type KeyVersion, type VisitChange } from "./keyHistory.ts";
 import { KeyTable } from "./keyTable.ts";
@@ -108,7 +109,7 @@ export class Index {
       this.#settle(slot);
       this.#histories.beforePut(slot);
       if (table.version(slot) === 0) {
-        this.#sorted.noteDead(slot, -1);
+        this.#sorted.noteRevived(slot);
         this.deletedKeyBytes -= this.#bytesOf(slot);
       }
     }
@@ -122,7 +123,7 @@ export class Index {
   tombstone(slot: number, main: number, sub: number): void {
     assert(this.isAlive(slot), "only a living key can be deleted");
     this.#endGeneration(slot, main, sub);
-    this.#sorted.noteDead(slot, 1);
+    this.#sorted.noteDeleted(slot, main);
   }
 
   /**
@@ -135,7 +136,7 @@ export class Index {
   endAll(range: KeyBounds, first: ChangeRevision, count: number): SlotList {
     const ended = this.#pendingDeletes.begin(count, first);
     this.#isSettled = false;
-    this.#sorted.endAll(range, ended);
+    this.#sorted.endAll(range, ended, first.main);
     return ended;
   }
 
@@ -146,10 +147,10 @@ export class Index {
 
     if (slots.length * visitsPerSearch < this.size) {
       this.sort(slots);
-      for (const slot of slots) this.#sorted.noteDead(slot, 1);
+      for (const slot of slots) this.#sorted.noteDeleted(slot, first.main);
       ended.set(slots, 0);
     } else {
-      ended.set(this.#sorted.deleteMany(slots, this.#table.slotEnd), 0);
+      ended.set(this.#sorted.deleteMany(slots, this.#table.slotEnd, first.main), 0);
     }
     return ended;
   }
@@ -195,7 +196,15 @@ export class Index {
    * `visit` must not change the index.
    */
   visit(range: KeyBounds, visit: (slot: number) => boolean): void {
-    this.#sorted.visit(range, visit);
+    this.#sorted.visit(range, earliestRevision, visit);
+  }
+
+  /**
+   * Like `visit`, but skips chunks in which no key exists at a revision or later. Deleted keys in
+   * other chunks are still visited.
+   */
+  visitSince(range: KeyBounds, revision: number, visit: (slot: number) => boolean): void {
+    this.#sorted.visit(range, revision, visit);
   }
 
   /** Number of living keys in a range; takes one step per chunk, not per key. */
@@ -203,9 +212,15 @@ export class Index {
     return this.#sorted.countAlive(range);
   }
 
-  /** Number of deleted keys and of all keys in a range; faster than `countAlive`. */
-  countDead(range: KeyBounds): { readonly dead: number; readonly all: number } {
-    return this.#sorted.countDead(range);
+  /**
+   * Number of deleted keys and of all keys in a range; faster than `countAlive`.
+   * @param revision if given, only the keys that `visitSince` passes are counted.
+   */
+  countDead(
+    range: KeyBounds,
+    revision = earliestRevision,
+  ): { readonly dead: number; readonly all: number } {
+    return this.#sorted.countDead(range, revision);
   }
 
   /** Main revision of the last change; for a deleted key that of the tombstone. */
@@ -321,13 +336,14 @@ export class Index {
   }
 
   /** Keeps the order of keys up to date. Call it before each row is recorded. */
-  place(slot: number, isPut: boolean): void {
+  place(slot: number, main: number, isPut: boolean): void {
     if (this.#table.main(slot) === 0) {
       // A key must be alive when it is added to the sorted keys.
       this.#table.setVersion(slot, 1);
       this.#sorted.add(slot, this.#table.span(slot));
     }
-    if (this.isAlive(slot) !== isPut) this.#sorted.noteDead(slot, isPut ? -1 : 1);
+    if (!this.isAlive(slot)) this.#sorted.noteRevived(slot);
+    if (!isPut) this.#sorted.noteDeleted(slot, main);
   }
 
   /** Records a put from its row; earlier puts of the same generation may have been compacted. */

@@ -161,7 +161,7 @@ export class IndexBuilder {
       const created = numbers[headFields * row + HeadField.created] ?? 0;
       const version = numbers[headFields * row + HeadField.version] ?? 0;
 
-      if (this.#isSorted) index.place(slot, version > 0);
+      if (this.#isSorted) index.place(slot, main, version > 0);
       if (version === 0) index.restoreTombstone(slot, main, sub);
       else index.restorePut(slot, { main, sub, created, version });
     }

@@ -8,16 +8,17 @@
 import { assert } from "../../../base/assert.ts";
 import { type ByteSpan, spanOf } from "../../../base/bytes.ts";
 import type { DeletedChunk, DeletedKeys } from "../deletedKeys.ts";
+import { type ChunkState, DeadChunks, deadSince, latestRevision } from "./deadChunks.ts";
 import { FirstKeys } from "./firstKeys.ts";
 import { computeCodes, insertCode, removeCode } from "./keyDifferences.ts";
 import { type KeyTable, noKey } from "./keyTable.ts";
 
-interface Chunk extends DeletedChunk {
+interface Chunk extends DeletedChunk, ChunkState {
   /** The slots [0, count) in ascending order of keys; never empty. */
   readonly slots: Uint32Array;
   count: number;
-  /** Number of deleted keys, which only have history. */
   dead: number;
+  lastDeletion: number;
   /** See keyDifferences.ts. A split computes them, since the chunk is then receiving many keys. */
   codes: Uint16Array | undefined;
 }
@@ -36,6 +37,7 @@ export class SortedKeys {
   readonly #slotsMax: number;
   /** Chunks start three quarters full, so that new keys do not split them at once. */
   readonly #initialSlotsPerChunk: number;
+  readonly #deadChunks: DeadChunks;
   #chunks: Chunk[] = [];
   #firstKeys = new FirstKeys();
 
@@ -43,6 +45,7 @@ export class SortedKeys {
   constructor(table: KeyTable, isAlive: (slot: number) => boolean, slotsMax = chunkSlotsMax) {
     this.#slotsMax = Math.min(slotsMax, chunkSlotsMax);
     this.#initialSlotsPerChunk = Math.ceil((this.#slotsMax * 3) / 4);
+    this.#deadChunks = new DeadChunks(Math.max(2, this.#slotsMax >>> 2));
     this.#table = table;
     this.#isAlive = isAlive;
   }
@@ -52,11 +55,12 @@ export class SortedKeys {
     const at = Math.max(0, this.#firstKeys.find(key));
     const chunk = this.#chunks[at];
     if (chunk === undefined) {
-      this.#insertChunk(0, [slot], 0);
+      this.#insertChunk(0, [slot], 0, 0);
       return;
     }
 
     chunk.pendingDeletion?.mark(chunk);
+    if (chunk.dead === chunk.count) this.#deadChunks.onRevived(at);
     let position = chunk.codes && insertCode(this.#table, chunk, chunk.codes, key);
     if (position === undefined) {
       chunk.codes = undefined;
@@ -91,12 +95,19 @@ export class SortedKeys {
     this.#mergeWithNext(at);
   }
 
-  /** Records that the key of a slot was deleted (1) or is about to be created again (-1). */
-  noteDead(slot: number, change: 1 | -1): void {
-    const chunk = this.#chunks[this.#firstKeys.find(this.#table.span(slot))];
-    assert(chunk !== undefined, "a known key has a chunk");
-    chunk.pendingDeletion?.mark(chunk);
-    chunk.dead += change;
+  /** Records that the key of a slot was deleted at a main revision. */
+  noteDeleted(slot: number, main: number): void {
+    const chunk = this.#markedChunk(this.#firstKeys.find(this.#table.span(slot)));
+    chunk.dead++;
+    chunk.lastDeletion = main;
+  }
+
+  /** Records that the deleted key of a slot is about to be created again. */
+  noteRevived(slot: number): void {
+    const at = this.#firstKeys.find(this.#table.span(slot));
+    const chunk = this.#markedChunk(at);
+    if (chunk.dead === chunk.count) this.#deadChunks.onRevived(at);
+    chunk.dead--;
   }
 
   /**
@@ -105,7 +116,7 @@ export class SortedKeys {
    *
    * @returns the slots in ascending order of keys.
    */
-  deleteMany(slots: Uint32Array, slotEnd: number): Uint32Array {
+  deleteMany(slots: Uint32Array, slotEnd: number, main: number): Uint32Array {
     const marks = buildBitmap(slots, slotEnd);
     const found = new Uint32Array(slots.length);
     const start = this.#firstKeys.find(this.#table.span(slots[0] ?? noKey));
@@ -113,7 +124,9 @@ export class SortedKeys {
     const visit = (chunks: readonly Chunk[]): void => {
       for (const chunk of chunks) {
         if (count === slots.length) return;
+        const before = count;
         count = deleteMarked(chunk, marks, found, count);
+        if (count > before) chunk.lastDeletion = main;
       }
     };
 
@@ -129,11 +142,11 @@ export class SortedKeys {
   }
 
   /** Counts the existing keys of a range as deleted, and adds them to `ended`. */
-  endAll(range: KeyBounds, ended: DeletedKeys): void {
+  endAll(range: KeyBounds, ended: DeletedKeys, main: number): void {
     let position = 0;
-    this.#visitChunks(range, (chunk, from, to) => {
+    this.#visitChunks(range, latestRevision, (chunk, from, to) => {
       const before = chunk.dead;
-      if (before === chunk.count) return true;
+      chunk.lastDeletion = main;
       if (to - from === chunk.count) {
         ended.add(chunk, position);
         chunk.dead = chunk.count;
@@ -157,9 +170,11 @@ export class SortedKeys {
   /**
    * Visits slots in ascending order of keys until `visit` returns false. `visit` must not change
    * this object.
+   *
+   * @param revision keys that have been deleted since this revision or earlier may be omitted.
    */
-  visit(range: KeyBounds, visit: (slot: number) => boolean): void {
-    this.#visitChunks(range, ({ slots }, from, to) => {
+  visit(range: KeyBounds, revision: number, visit: (slot: number) => boolean): void {
+    this.#visitChunks(range, revision, ({ slots }, from, to) => {
       for (let i = from; i < to; i++) {
         if (!visit(slots[i] ?? noKey)) return false;
       }
@@ -170,22 +185,26 @@ export class SortedKeys {
   /** Number of living keys in a range; takes one step per chunk, not per key. */
   countAlive(range: KeyBounds): number {
     let count = 0;
-    this.#visitChunks(range, (chunk, from, to) => {
+    this.#visitChunks(range, latestRevision, (chunk, from, to) => {
       count += this.#aliveIn(chunk, from, to);
       return true;
     });
     return count;
   }
 
-  /** Number of deleted keys and of all keys in a range. Compares keys only at both ends of it. */
-  countDead(range: KeyBounds): { readonly dead: number; readonly all: number } {
+  /**
+   * Number of deleted keys and of all keys that `visit` passes in a range. Compares keys only at
+   * both ends of it.
+   */
+  countDead(range: KeyBounds, revision: number): { readonly dead: number; readonly all: number } {
     const [first, from] = this.#locate(range.from);
     const [last, to] = range.to ? this.#locate(range.to) : [this.#chunks.length, 0];
 
     const sum = { dead: 0, all: 0 };
     for (let at = first; at <= last; at++) {
+      at = this.#deadChunks.skip(this.#chunks, at, last, revision);
       const chunk = this.#chunks[at];
-      if (chunk === undefined) break;
+      if (chunk === undefined || at > last) break;
       const start = at === first ? from : 0;
       const end = at === last ? to : chunk.count;
       if (end <= start) continue;
@@ -224,26 +243,56 @@ export class SortedKeys {
     for (let from = 0; from < slots.length; from += this.#initialSlotsPerChunk) {
       const part = slots.subarray(from, from + this.#initialSlotsPerChunk);
       let dead = 0;
-      for (const slot of part) dead += isDead[slot] ?? 0;
-      this.#insertChunk(this.#chunks.length, part, dead);
+      let lastDeletion = 0;
+      for (const slot of part) {
+        if (isDead[slot] === 0) continue;
+        dead++;
+        lastDeletion = Math.max(lastDeletion, this.#table.main(slot));
+      }
+      this.#insertChunk(this.#chunks.length, part, dead, lastDeletion);
     }
   }
 
-  /** Visits a range's chunks, each with its positions [from, to), until `visit` returns false. */
-  #visitChunks(range: KeyBounds, visit: (chunk: Chunk, from: number, to: number) => boolean): void {
+  /**
+   * Visits a range's chunks, each with its positions [from, to), until `visit` returns false. It
+   * skips those whose keys were all deleted at `revision`, and still are.
+   */
+  #visitChunks(
+    range: KeyBounds,
+    revision: number,
+    visit: (chunk: Chunk, from: number, to: number) => boolean,
+  ): void {
+    const chunks = this.#chunks;
     const from = spanOf(range.from);
     const to = range.to && spanOf(range.to);
     const first = this.#firstKeys.find(from);
-    let last = first;
-    for (let at = Math.max(0, first); at < this.#chunks.length; at++) {
-      const chunk = this.#chunks[at];
+    let last = to === undefined ? chunks.length - 1 : undefined;
+
+    for (let at = Math.max(0, first); ; at++) {
+      const chunk = chunks[at];
       if (chunk === undefined) return;
+      const isSkipped = deadSince(chunk) <= revision;
       // A range that turns out to be long looks for its last chunk, and compares no key before it.
-      if (at === first + 2 && to !== undefined) last = this.#firstKeys.find(to);
-      const end = at < last ? chunk.count : this.#endWithin(at, chunk, to);
+      if (to !== undefined && (isSkipped || at > first + 1)) last ??= this.#firstKeys.find(to);
+
+      if (isSkipped && last !== undefined) {
+        const next = this.#deadChunks.skip(chunks, at, last, revision);
+        if (next > last) return;
+        at = next - 1;
+        continue;
+      }
+
+      const end = at < (last ?? first) ? chunk.count : this.#endWithin(at, chunk, to);
       if (!visit(chunk, at === first ? this.#lowerBound(chunk, from) : 0, end)) return;
       if (end < chunk.count) return;
     }
+  }
+
+  #markedChunk(at: number): Chunk {
+    const chunk = this.#chunks[at];
+    assert(chunk !== undefined, "a known key has a chunk");
+    chunk.pendingDeletion?.mark(chunk);
+    return chunk;
   }
 
   #split(at: number, chunk: Chunk, position: number): void {
@@ -260,20 +309,22 @@ export class SortedKeys {
     }
 
     chunk.codes ??= computeCodes(this.#table, chunk);
-    const added = this.#insertChunk(at + 1, right, dead);
+    const added = this.#insertChunk(at + 1, right, dead, chunk.lastDeletion);
     added.codes = chunk.codes?.slice().copyWithin(0, cut);
     chunk.count = cut;
     chunk.dead -= dead;
   }
 
-  #insertChunk(at: number, slots: ArrayLike<number>, dead: number): Chunk {
-    const chunk = createChunk(slots, dead);
+  #insertChunk(at: number, slots: ArrayLike<number>, dead: number, lastDeletion: number): Chunk {
+    const chunk = createChunk(slots, dead, lastDeletion);
+    this.#deadChunks.onMoved(at);
     this.#chunks.splice(at, 0, chunk);
     this.#firstKeys.insert(at, this.#table.span(slots[0] ?? noKey));
     return chunk;
   }
 
   #removeChunk(at: number): void {
+    this.#deadChunks.onMoved(at);
     this.#chunks.splice(at, 1);
     this.#firstKeys.remove(at);
   }
@@ -289,6 +340,8 @@ export class SortedKeys {
     chunk.slots.set(next.slots.subarray(0, next.count), chunk.count);
     chunk.count += next.count;
     chunk.dead += next.dead;
+    chunk.lastDeletion = Math.max(chunk.lastDeletion, next.lastDeletion);
+    this.#deadChunks.onMoved(at);
     chunk.codes = undefined;
     this.#removeChunk(at + 1);
   }
@@ -359,7 +412,7 @@ function deleteMarked(chunk: Chunk, marks: Uint8Array, found: Uint32Array, from:
   return to;
 }
 
-function createChunk(slots: ArrayLike<number>, dead: number): Chunk {
+function createChunk(slots: ArrayLike<number>, dead: number, lastDeletion: number): Chunk {
   // A chunk is split only after it has exceeded the limit, so it needs one more slot.
   const own = new Uint32Array(chunkSlotsMax + 1);
   own.set(slots);
@@ -367,6 +420,7 @@ function createChunk(slots: ArrayLike<number>, dead: number): Chunk {
     slots: own,
     count: slots.length,
     dead,
+    lastDeletion,
     codes: undefined,
     pendingDeletion: undefined,
     offsetInDeletion: 0,

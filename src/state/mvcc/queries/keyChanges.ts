@@ -16,7 +16,7 @@ export interface ChangesQuery {
   readonly keys: string | KeyBounds;
   /** The first revision. It must not be compacted. */
   readonly from: number;
-  /** The limit includes deleted keys. */
+  /** The limit includes the deleted keys that are visited. */
   readonly keysMax: number;
   readonly changesMax: number;
 }
@@ -34,7 +34,7 @@ export function keyChanges({ index }: StoreState, query: ChangesQuery): FoundCha
   if (typeof keys === "string") {
     slots.push(index.findText(keys));
   } else {
-    index.visit(keys, (slot) => {
+    index.visitSince(keys, from - 1, (slot) => {
       slots.push(slot);
       return slots.length <= keysMax;
     });

@@ -38,8 +38,8 @@ export class PageCounts {
     }
     if (previous === undefined) return undefined;
 
-    const passedCount = this.#index.countDead({ from: previous.from, to: from }).all;
-    return passedCount < this.#index.countDead({ from, to }).all ? previous : undefined;
+    const passedCount = this.#index.countDead({ from: previous.from, to: from }, revision).all;
+    return passedCount < this.#index.countDead({ from, to }, revision).all ? previous : undefined;
   }
 
   /** @param previous the page that this one continues, which is no longer needed. */

@@ -6,6 +6,7 @@ import { copySpan, spanOf } from "../../../base/bytes.ts";
 import { errCompacted, errFutureRevision } from "../../../base/errors.ts";
 import { withoutValue } from "../../../protocol/proto/row.ts";
 import type { UsageRequest } from "../../../protocol/usage/report.ts";
+import { latestRevision } from "../index/deadChunks.ts";
 import type { KeyVersion } from "../index/keyHistory.ts";
 import { noKey } from "../index/keyTable.ts";
 import type { KeyBounds } from "../index/sortedKeys.ts";
@@ -110,6 +111,14 @@ export class ReadView {
     return this.#state.index.countDead(range);
   }
 
+  /** Like `countDead`, for the keys that a read at a revision visits. Default: the current one. */
+  countVisited(
+    range: KeyBounds,
+    revision = latestRevision,
+  ): { readonly dead: number; readonly all: number } {
+    return this.#state.index.countDead(range, revision);
+  }
+
   /** Returns the error for a read at `revision`, if any. 0 or less means the current revision. */
   rejectionAt(revision: number): typeof errCompacted | undefined {
     if (revision > this.#state.revision) return errFutureRevision;
@@ -148,7 +157,7 @@ export class ReadView {
   every(range: KeyBounds, test: (version: KeyVersion) => boolean): boolean | undefined {
     const { index } = this.#state;
     let passed: boolean | undefined;
-    index.visit(range, (slot) => {
+    index.visitSince(range, latestRevision, (slot) => {
       this.#state.countWork();
       const version = index.current(slot);
       if (version !== undefined) passed = test(version);
@@ -169,7 +178,7 @@ export class ReadView {
     const versions: KeyVersion[] = [];
     let next: Uint8Array | undefined;
     let seen = 0;
-    index.visit(range, (slot) => {
+    index.visitSince(range, revision, (slot) => {
       if (seen === keysMax) {
         next = copySpan(index.key(slot));
         return false;
@@ -192,13 +201,15 @@ export class ReadView {
     index.visit(range, (slot) => visit(index.text(slot), index.current(slot)));
   }
 
-  /** Like `visitKeys`, but creates the text of a key only on request. */
+  /** Like `visitKeys`, but may omit deleted keys, and creates the text of a key only on request. */
   visitVersions(
     range: KeyBounds,
     visit: (key: () => string, version: KeyVersion | undefined) => boolean,
   ): void {
     const { index } = this.#state;
-    index.visit(range, (slot) => visit(() => index.text(slot), index.current(slot)));
+    index.visitSince(range, latestRevision, (slot) =>
+      visit(() => index.text(slot), index.current(slot)),
+    );
   }
 
   keyChanges(query: ChangesQuery): FoundChanges {
@@ -274,7 +285,7 @@ export class ReadView {
     const rowsMax = query.limit > 0 ? query.limit : Number.MAX_SAFE_INTEGER;
     const rows: Uint8Array[] = [];
     let more = false;
-    index.visit(range, (slot) => {
+    index.visitSince(range, latestRevision, (slot) => {
       if (!index.isAlive(slot)) return true;
       more = rows.length === rowsMax;
       if (more) return false;
