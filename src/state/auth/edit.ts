@@ -50,9 +50,16 @@ export interface Edit {
   readonly isEnabled?: boolean;
   readonly users?: readonly (readonly [string, User | undefined])[];
   readonly roles?: readonly (readonly [string, Role | undefined])[];
+  /** If `roles` has a new version of an existing role, how the two differ. */
+  readonly changedPermissions?: ChangedPermissions;
   /** User whose tokens become invalid. */
   readonly loggedOutUser?: string;
   readonly token?: TokenChange;
+}
+
+export interface ChangedPermissions {
+  readonly removed: readonly Permission[];
+  readonly added: readonly Permission[];
 }
 
 /** The change has no effect. */
@@ -177,35 +184,44 @@ function grantPermission(
   const role = roles.get(name);
   if (role === undefined) return errRoleNotFound;
 
-  const permissions = editPermissionsOfKey(role, permission.key, (ofKey) =>
-    ofKey.some((known) => isSameSpan(known, permission))
-      ? ofKey.map((known) => (isSameSpan(known, permission) ? permission : known))
-      : [...ofKey, permission],
-  );
-  return { roles: [[name, { name, permissions }]] };
+  const { found: removed, end } = findPermissions(role, permission);
+  if (removed.length === 0) {
+    const permissions = role.permissions.toSpliced(end, 0, permission);
+    return editPermissions({ name, permissions }, { removed, added: [permission] });
+  }
+
+  const permissions = role.permissions.map((held) => (removed.includes(held) ? permission : held));
+  return editPermissions({ name, permissions }, { removed, added: removed.map(() => permission) });
 }
 
 function revokePermission({ roles }: AuthTables, revoked: RevokeRequest): Edit | EtcdError {
   const role = roles.get(revoked.role);
   if (role === undefined) return errRoleNotFound;
+  const { found: removed } = findPermissions(role, revoked);
+  if (removed.length === 0) return errPermissionNotGranted;
 
-  const permissions = editPermissionsOfKey(role, revoked.key, (ofKey) =>
-    ofKey.filter((known) => !isSameSpan(known, revoked)),
-  );
-  if (permissions.length === role.permissions.length) return errPermissionNotGranted;
-  return { roles: [[role.name, { name: role.name, permissions }]] };
+  const permissions = role.permissions.filter((held) => !removed.includes(held));
+  return editPermissions({ name: role.name, permissions }, { removed, added: [] });
 }
 
-/** Replaces the permissions that begin at `key`. As in etcd, those of a role are sorted by key. */
-function editPermissionsOfKey(
+const editPermissions = (role: Role, changedPermissions: ChangedPermissions): Edit => ({
+  roles: [[role.name, role]],
+  changedPermissions,
+});
+
+/**
+ * Finds the permissions for exactly this span, of which a role from etcd may have several. As in
+ * etcd, the permissions of a role are sorted by key.
+ *
+ * @returns them, and the position after all permissions with the same key.
+ */
+function findPermissions(
   { permissions }: Role,
-  key: Uint8Array,
-  edit: (ofKey: readonly Permission[]) => readonly Permission[],
-): readonly Permission[] {
-  const from = countLeading(permissions, (known) => compareBytes(known.key, key) < 0);
-  const to = countLeading(permissions, (known) => compareBytes(known.key, key) <= 0);
-  const edited = edit(permissions.slice(from, to));
-  return permissions.slice(0, from).concat(edited, permissions.slice(to));
+  span: KeySpan,
+): { readonly found: readonly Permission[]; readonly end: number } {
+  const start = countLeading(permissions, (held) => compareBytes(held.key, span.key) < 0);
+  const end = countLeading(permissions, (held) => compareBytes(held.key, span.key) <= 0);
+  return { found: permissions.slice(start, end).filter((held) => isSameSpan(held, span)), end };
 }
 
 function storeToken({ isEnabled, users, revision }: AuthTables, change: TokenChange) {

@@ -1,7 +1,7 @@
 // Combines the permissions of a user's roles. The memory budget counts each permission once, so
 // users share the keys of their roles, and users with the same roles share the whole result.
-import { PermissionKind, type Role } from "../../protocol/proto/auth.ts";
-import { type AuthTables, rootName } from "./edit.ts";
+import { type Permission, PermissionKind, type Role } from "../../protocol/proto/auth.ts";
+import { type AuthTables, type ChangedPermissions, rootName } from "./edit.ts";
 import { KeySet } from "./keySet.ts";
 
 interface Keys {
@@ -42,6 +42,22 @@ export class RightsCache {
     return rights;
   }
 
+  /**
+   * Call it before a role is replaced by a new version. If that only gains rights, its keys are
+   * derived from the previous ones, so that a grant to a role in use does not sort all of them.
+   */
+  beforeChange(role: Role, { removed, added: [added] }: ChangedPermissions): void {
+    const previous = this.#tables.roles.get(role.name);
+    const keys = previous && this.#keysByRole.get(previous);
+    if (keys === undefined || added === undefined) return;
+    if (!removed.every(({ kind }) => includesRight(added, kind))) return;
+
+    this.#keysByRole.set(role, {
+      read: includesRight(added, PermissionKind.read) ? keys.read.with(added) : keys.read,
+      write: includesRight(added, PermissionKind.write) ? keys.write.with(added) : keys.write,
+    });
+  }
+
   /** Call it after each change of users or roles. */
   clear(): void {
     this.#byUser.clear();
@@ -68,7 +84,9 @@ export class RightsCache {
   }
 }
 
+const includesRight = ({ kind }: Permission, right: number): boolean =>
+  kind === right || kind === PermissionKind.readWrite;
+
 function collectKeys({ permissions }: Role, right: number): KeySet {
-  const { readWrite } = PermissionKind;
-  return KeySet.of(permissions.filter(({ kind }) => kind === right || kind === readWrite));
+  return KeySet.of(permissions.filter((permission) => includesRight(permission, right)));
 }

@@ -5,8 +5,9 @@ import type { EtcdError } from "../../../src/base/errors.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import type { Permission } from "../../../src/protocol/proto/auth.ts";
 import { Access, anonymous } from "../../../src/state/auth/access.ts";
-import { AuthState } from "../../../src/state/auth/authState.ts";
+import { AuthState, type StageAuthRow } from "../../../src/state/auth/authState.ts";
 import type { AuthChange, TokenChange } from "../../../src/state/auth/changes.ts";
+import { KeySet } from "../../../src/state/auth/keySet.ts";
 import { type EngineBatch, Table } from "../../../src/storage/engine.ts";
 import { MemoryEngine } from "../../../src/storage/memory/memoryEngine.ts";
 import { scaled } from "../../support/scale.ts";
@@ -48,10 +49,12 @@ class Fixture {
   readonly #engine = new MemoryEngine({ defer: (run) => run() });
 
   apply(change: AuthChange): string {
-    const error = this.state.apply(change, (table, key, value) => {
+    const stage: StageAuthRow = (table, key, value) => {
       if (value === undefined) this.#deletes.push({ table, key });
       else this.#puts.push({ table, key, value });
-    });
+    };
+    const error = this.state.apply(change, stage);
+    this.state.stageRoles(stage);
     this.#engine.submit({ puts: this.#puts, deletes: this.#deletes }, assert.ifError);
     this.#puts = [];
     this.#deletes = [];
@@ -239,18 +242,25 @@ test("GHSA-xg4h-6gfc-h4m8: permission for one key does not cover an open-ended r
 
 const textOf = (error: EtcdError | undefined): string => error?.message ?? "";
 
-test("after any grants and revocations, the digest and size equal those of the stored roles", (t) => {
+test("after any grants and revocations, the digest, size and rights equal those of the stored roles", (t) => {
   const seed = Number(process.env.QUORLET_SEED ?? Date.now() % 1_000_000);
   t.diagnostic(`QUORLET_SEED=${seed}`);
   const random = new Prng(seed);
   const fixture = new Fixture();
   fixture.apply(roleAdd("app"));
+  fixture.apply(userAdd("ann"));
+  fixture.apply(userGrant("ann", "app"));
+  const rightsOfAnn = (): unknown => {
+    const rights = fixture.state.rightsOf("ann");
+    return [rights?.read.intervals, rights?.write.intervals];
+  };
   /** The permissions by key range, in the order of their first grants. */
   const granted = new Map<string, Permission>();
 
   for (let step = 1; step <= scaled(1_000); step++) {
-    const rangeEnd = ["", "x", "y"][random.integer(3)];
-    const chosen = permission(random.integer(3), `k${random.integer(20)}`, rangeEnd);
+    const number = 10 + random.integer(40);
+    const rangeEnd = ["", `k${number + 1}`, `k${number + 3}`][random.integer(3)];
+    const chosen = permission(random.integer(3), `k${number}`, rangeEnd);
     const span = `${chosen.key} ${rangeEnd}`;
     if (random.oneIn(3)) {
       fixture.apply({ kind: "roleRevoke", request: { role: "app", ...chosen } });
@@ -259,11 +269,13 @@ test("after any grants and revocations, the digest and size equal those of the s
       fixture.apply(roleGrant("app", chosen));
       granted.set(span, chosen);
     }
+    const rights = rightsOfAnn();
     if (!random.oneIn(10)) continue;
 
     const { digest, bytes } = fixture.state;
     fixture.reopen();
     assert.deepEqual([digest, bytes], [fixture.state.digest, fixture.state.bytes], `step ${step}`);
+    assert.deepEqual(rights, rightsOfAnn(), `step ${step}`);
 
     const expected = [...granted.values()].sort((a, b) => Buffer.compare(a.key, b.key));
     const stored = fixture.state.roles.get("app")?.permissions ?? [];
@@ -307,4 +319,20 @@ test("users share the keys of a role, also after an unrelated change", () => {
 
   fixture.apply({ kind: "roleRevoke", request: { role: "app", ...permission(0, "a") } });
   assert.equal(fixture.state.rightsOf("bob")?.read.has("a"), false);
+});
+
+test("a grant to a role in use does not sort its keys again", (t) => {
+  const fixture = new Fixture();
+  fixture.apply(roleAdd("app"));
+  fixture.apply(userAdd("ann"));
+  fixture.apply(userGrant("ann", "app"));
+  fixture.state.rightsOf("ann");
+  const sorts = t.mock.method(KeySet, "of");
+
+  for (const key of ["b", "a", "c", "a"]) {
+    fixture.apply(roleGrant("app", permission(0, key)));
+    assert.equal(fixture.state.rightsOf("ann")?.read.has(key), true);
+    assert.equal(fixture.state.rightsOf("ann")?.write.has(key), false);
+  }
+  assert.equal(sorts.mock.callCount(), 0);
 });
