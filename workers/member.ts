@@ -9,6 +9,10 @@ import { type HostThread, MemberHost } from "../src/server/host/memberHost.ts";
 import { ReusableThread } from "../src/server/host/reusableThread.ts";
 
 if (parentPort === null) throw new AssertionFailure("this file runs as a member thread");
+// A small buffer keeps its whole pool alive, and the budget counts only its length. That concerns
+// the rows of a store in memory above all. The setting applies only to this thread.
+Buffer.poolSize = 8_192;
+
 const main = parentPort;
 const thread = {
   post: (message: unknown) => main.postMessage(message),

@@ -51,8 +51,9 @@ export class ByteQueue {
       last.to += bytes.length;
     } else {
       // Segments grow with the queue: thousands of streams may hold one short message each.
+      // For the same reason, a segment does not keep Node's pool of buffers alive.
       const segmentBytes = Math.min(segmentBytesDefault, segmentBytesMin + 2 * this.#length);
-      const buffer = Buffer.allocUnsafe(Math.max(segmentBytes, bytes.length));
+      const buffer = Buffer.allocUnsafeSlow(Math.max(segmentBytes, bytes.length));
       buffer.set(bytes, 0);
       this.#segments.push({ bytes: buffer, from: 0, to: bytes.length });
     }

@@ -1,5 +1,6 @@
 // HPACK encoder for responses. Two fields that every response repeats (one header, one trailer) are
 // added to the peer's dynamic table once, and then cost one byte each. Nothing else is ever added.
+import { copyBytes } from "../../base/bytes.ts";
 import { headerTableBytes, staticTable } from "./hpackTable.ts";
 
 export type FieldPair = readonly [name: string, value: string];
@@ -50,6 +51,8 @@ const statusOk = 0x88;
 const newestIndex = Buffer.from([0x80 | (staticTable.length + 1)]);
 const secondIndex = Buffer.from([0x80 | (staticTable.length + 2)]);
 const statusOkBlock = Buffer.from([statusOk]);
+/** The usual head once both fields are in the peer's table, as from the second response on. */
+const indexedHead = Buffer.concat([statusOkBlock, secondIndex]);
 const noBytes = Buffer.alloc(0);
 
 /** Encoder state of one connection. Send the blocks in the order in which they were created. */
@@ -59,10 +62,7 @@ export class ResponseBlocks {
   #useTable = true;
   #isHeaderIndexed = false;
   #isTrailerIndexed = false;
-  #pendingSizeUpdate: Buffer = noBytes;
-  // The usual head once both fields are in the peer's table, as on most connections from the second
-  // response on.
-  readonly #indexedHead = Buffer.concat([statusOkBlock, secondIndex]);
+  #pendingSizeUpdate: Uint8Array = noBytes;
 
   constructor(defaultFields: DefaultFields) {
     this.#defaultFields = defaultFields;
@@ -78,12 +78,12 @@ export class ResponseBlocks {
     // For simplicity, a table too small for both fields is not used at all. No known peer asks for
     // such a table.
     if (bytes < this.#defaultFields.tableBytes) this.#useTable = false;
-    this.#pendingSizeUpdate = encodeInteger(this.#useTable ? bytes : 0, 0x20, 5);
+    this.#pendingSizeUpdate = copyBytes(encodeInteger(this.#useTable ? bytes : 0, 0x20, 5));
   }
 
   /** Encodes `:status 200` and the usual header. */
   head(): Uint8Array {
-    if (this.#isSettled) return this.#indexedHead;
+    if (this.#isSettled) return indexedHead;
     return Buffer.concat([this.#takeSizeUpdate(), statusOkBlock, this.#header()]);
   }
 
@@ -124,7 +124,7 @@ export class ResponseBlocks {
     return this.#defaultFields.header.inserting;
   }
 
-  #takeSizeUpdate(): Buffer {
+  #takeSizeUpdate(): Uint8Array {
     const update = this.#pendingSizeUpdate;
     this.#pendingSizeUpdate = noBytes;
     return update;

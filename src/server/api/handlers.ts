@@ -1,4 +1,5 @@
 // The steps that the handlers of several services have in common.
+import { copyBytes } from "../../base/bytes.ts";
 import { EtcdError, errMalformed } from "../../base/errors.ts";
 import type { MemberService } from "../../member/service.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
@@ -20,7 +21,7 @@ export function unaryMethod<Request>(
 
 /** Decodes a copy of the message, for a request that is still needed after the method returns. */
 export function fromCopy<Request>(decode: Decode<Request>): Decode<Request> {
-  return (message) => decode(Buffer.from(message));
+  return (message) => decode(copyBytes(message));
 }
 
 /** Calls `onReady` when the state is at least as new as the call, or else fails the call. */

@@ -348,7 +348,7 @@ class WatchCall implements StreamHandler, WatchSink {
       return;
     }
 
-    queued.messages.push(Buffer.from(message));
+    queued.messages.push(copyBytes(message));
     queued.bytes += message.length;
     if (queued.bytes > queuedBytesMax) this.#endLater(errResponseBacklog);
   }

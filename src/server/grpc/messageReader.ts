@@ -38,7 +38,7 @@ const noBody = Buffer.alloc(0);
 export class MessageReader {
   readonly #messageBytesMax: number;
   readonly #isGzip: boolean;
-  readonly #prefix = Buffer.allocUnsafe(messagePrefixBytes);
+  readonly #prefix = Buffer.alloc(messagePrefixBytes);
   #prefixBytesRead = 0;
   #length = 0;
   #body: Buffer = noBody;

@@ -1,7 +1,7 @@
 // Streaming calls over HTTP. The body is a sequence of JSON messages; the response has one line for
 // each message of the method, or server-sent events if the client accepts them.
 
-import { copyBytes, totalBytes } from "../../base/bytes.ts";
+import { asBuffer, copyBytes, totalBytes } from "../../base/bytes.ts";
 import {
   EtcdError,
   errDeadlineExceeded,
@@ -272,7 +272,7 @@ export class JsonStreamCall extends JsonCallMetadata implements StreamCall, Expi
     }
 
     if (this.#isEnded) return;
-    this.#incompleteMessage = Buffer.from(this.#incompleteMessage.subarray(at));
+    this.#incompleteMessage = asBuffer(copyBytes(this.#incompleteMessage.subarray(at)));
     if (ended) this.#onEnd();
     else this.#checkSize();
   }

@@ -1,7 +1,7 @@
 // The quotas of prefixes, and what each prefix uses. Writes add to the use as they are applied.
 // Members remove compacted rows at different times, so only a count from the log lowers it
 // (docs/internals/storage.md#quotas-of-prefixes). All members therefore have the same numbers.
-import { type ByteSpan, fromLatin1, spanOf } from "../../base/bytes.ts";
+import { type ByteSpan, copyBytes, fromLatin1, spanOf } from "../../base/bytes.ts";
 import { withPrefix } from "../../base/collections/intervals.ts";
 import type { Task } from "../../base/task.ts";
 import type { SlotList } from "./deletedKeys.ts";
@@ -59,7 +59,9 @@ export class PrefixQuota {
   constructor(prefix: string) {
     const { to } = withPrefix(prefix);
     this.prefix = prefix;
-    this.range = { from: fromLatin1(prefix), to: to === undefined ? undefined : fromLatin1(to) };
+    // Each of thousands of quotas would otherwise keep a whole pool of buffers alive.
+    const ownedBytes = (key: string): Uint8Array => copyBytes(fromLatin1(key));
+    this.range = { from: ownedBytes(prefix), to: to === undefined ? undefined : ownedBytes(to) };
   }
 
   get isCounted(): boolean {

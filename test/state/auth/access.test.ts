@@ -18,7 +18,7 @@ import {
 import { CommandKind } from "../../../src/state/apply/command.ts";
 import { PermissionGate } from "../../../src/state/apply/permissionGate.ts";
 import { Access, anonymous, internalCaller } from "../../../src/state/auth/access.ts";
-import { AuthState } from "../../../src/state/auth/authState.ts";
+import { AuthState, type StageAuthRow } from "../../../src/state/auth/authState.ts";
 import type { Caller } from "../../../src/state/auth/caller.ts";
 import type { AuthChange } from "../../../src/state/auth/changes.ts";
 import type { KeySet } from "../../../src/state/auth/keySet.ts";
@@ -62,13 +62,17 @@ const isWithin = (_id: LeaseId, keys: KeySet): boolean => keys.has("a");
 function setUp() {
   const state = new AuthState();
   const engine = new MemoryEngine({ defer: (run) => run() });
-  const apply = (change: AuthChange): EtcdError | undefined =>
-    state.apply(change, (table, key, value) => {
-      const batch = value
-        ? { puts: [{ table, key, value }], deletes: [] }
-        : { puts: [], deletes: [{ table, key }] };
-      engine.submit(batch, assert.ifError);
-    });
+  const stage: StageAuthRow = (table, key, value) => {
+    const batch = value
+      ? { puts: [{ table, key, value }], deletes: [] }
+      : { puts: [], deletes: [{ table, key }] };
+    engine.submit(batch, assert.ifError);
+  };
+  const apply = (change: AuthChange): EtcdError | undefined => {
+    const error = state.apply(change, stage);
+    state.stageRoles(stage);
+    return error;
+  };
 
   const logIn = (user: string, nowMs = 0): EtcdError | undefined => {
     const token = { user, hash: Buffer.from(user.padEnd(32)), endsMs: nowMs + 10 };

@@ -6,6 +6,7 @@
 // leader, which is denied at once.
 
 import { noMember } from "../../../base/brand.ts";
+import { copyBytes } from "../../../base/bytes.ts";
 import {
   EtcdError,
   errAuthOldRevision,
@@ -53,11 +54,12 @@ export class ConfirmingCall extends ForwardingCall {
   readonly #authVersion: number;
   #hasWaited = false;
 
+  /** @param message must stay valid until the call ends. */
   constructor(member: MemberService, call: UnaryCall, method: UnaryMethod, message: Uint8Array) {
     super(call);
     this.#member = member;
     this.#method = method;
-    this.#message = Buffer.from(message);
+    this.#message = message;
     this.#authVersion = computeAuthVersion(member);
   }
 
@@ -151,7 +153,7 @@ export class ConfirmingStream extends ForwardingStream implements StreamHandler 
       return;
     }
 
-    this.#request = Buffer.from(message);
+    this.#request = copyBytes(message);
     this.#mayRestart = true;
     this.#handler.onMessage(message);
   }

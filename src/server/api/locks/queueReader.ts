@@ -1,7 +1,7 @@
 // Reads the queues of locks and elections from a member's current state. Each method throws an
 // EtcdError if the caller has no permission, or the member serves no reads.
 
-import { toLatin1 } from "../../../base/bytes.ts";
+import { copyBytes, toLatin1 } from "../../../base/bytes.ts";
 import { queueEnd, queuePrefix } from "../../../base/queueKeys.ts";
 import type { MemberService } from "../../../member/service.ts";
 import { type RangeRequest, SortOrder, SortTarget } from "../../../protocol/proto/kv.ts";
@@ -51,7 +51,7 @@ export class QueueReader {
 
   #readFirst(name: Uint8Array, options: Partial<RangeRequest>): KeyGeneration | undefined {
     const [row] = this.readQueue(name, { ...options, limit: 1 }).rows;
-    return row && { key: Buffer.from(rowKey(row)), createRevision: rowCreateRevision(row) };
+    return row && { key: copyBytes(rowKey(row)), createRevision: rowCreateRevision(row) };
   }
 }
 

@@ -5,7 +5,7 @@
 // the times of each batch, and passes plain records to a thread of its own, the only one that loads
 // OpenTelemetry.
 
-import { totalBytes } from "../../../base/bytes.ts";
+import { copyBytes, totalBytes } from "../../../base/bytes.ts";
 import type { Interval } from "../../../base/collections/rangeTree.ts";
 import { type EtcdError, errCanceled } from "../../../base/errors.ts";
 import type { Clock } from "../../../base/ports.ts";
@@ -182,7 +182,7 @@ class ObservedRequest implements EndedRequest {
   onMessage(message: Uint8Array): void {
     this.requestBytes += message.length;
     if (this.#summarize === undefined || this.isLoad) return;
-    if (message.length <= copiedBytesMax) this.#message = Buffer.from(message);
+    if (message.length <= copiedBytesMax) this.#message = copyBytes(message);
     else this.#summary = this.#summarize(message);
   }
 
