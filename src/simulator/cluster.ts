@@ -1,6 +1,6 @@
 // A cluster in one thread and virtual time: members, network, disks, clients, faults and checkers.
 
-import { MemberId } from "../base/brand.ts";
+import { LogIndex, MemberId } from "../base/brand.ts";
 import type { Prng } from "../base/prng.ts";
 import type { MemberInfo } from "../member/membership/memberInfo.ts";
 import { everyMember } from "../raft/membership.ts";
@@ -99,6 +99,7 @@ export class SimCluster {
       driftMax: config.driftMax,
       onMark: (mark) => world.sites.count(mark),
       membership,
+      baseIndex: config.features.skippedEntries,
       onMembership: (changed) => this.#onMembership(changed),
       onLeader: (id) => this.faults.onLeader(id),
     });
@@ -256,6 +257,9 @@ export class SimCluster {
       network: this.network,
     };
     const member = new SimMember(world, parts);
+    if (config.features.skippedEntries > 0 && membership.voters.length > 0) {
+      disk.skipEntries(LogIndex(config.features.skippedEntries), membership);
+    }
     return member;
   }
 

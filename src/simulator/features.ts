@@ -13,6 +13,8 @@ import type { Overrides } from "../base/withDefaults.ts";
 import type { MemberSettings, QuotaSettings, Thresholds } from "../member/settings.ts";
 import type { LeadBounds } from "../member/store/applyLead.ts";
 
+const nearIntegerLimits = [2 ** 31 - 50, 2 ** 32 - 50];
+
 /** The values of each feature when it is on. 0 is off, or the production limit. */
 const choices = {
   /** Mean time between maintenance requests of each kind. */
@@ -87,6 +89,10 @@ const choices = {
    * The members start from a restore, and their first leader raises the revision by up to so much.
    */
   restoreBump: [0, 0, 20],
+  /** It also skips so many revisions, so that the run crosses a limit of 32-bit integers. */
+  skippedRevisions: nearIntegerLimits,
+  /** The first members start with so many entries in their snapshots, for the same reason. */
+  skippedEntries: [0, 0, ...nearIntegerLimits],
   /** Mean time between changes of settings and quotas. The storage quota is then a setting too. */
   configUs: [150_000, 800_000],
 
@@ -241,8 +247,7 @@ export function buildThresholds(features: Features): Thresholds {
       singleStepBytesMax: 1_000,
       step: readStep,
     },
-    // The checkers keep a record of every revision, so few are skipped.
-    clockRevision: (timeMs) => 2 + (timeMs % features.restoreBump),
+    clockRevision: (timeMs) => features.skippedRevisions + 2 + (timeMs % features.restoreBump),
     ...(features.smallWriteWindow > 0 && {
       writeWindow: { costMin: 1_500, costMax: features.smallWriteWindow === 3 ? 1 << 20 : 8_000 },
     }),

@@ -15,6 +15,8 @@ const name = "committed";
 export interface MembershipParts {
   /** The initial membership. */
   readonly membership: Membership;
+  /** The index after which the first members' logs begin. */
+  readonly baseIndex: number;
   /** A change is committed. */
   readonly onMembership: (membership: Membership) => void;
 }
@@ -29,8 +31,9 @@ interface Incarnation {
 
 export class Committed {
   readonly #disks: ReadonlyMap<MemberId, DurableRecord>;
-  /** The committed entries. Index 1 is at position 0. */
+  /** The committed entries after `#baseIndex`. */
   readonly #entries: Entry[] = [];
+  readonly #baseIndex: number;
   readonly #incarnations = new Map<MemberId, Incarnation>();
   readonly #onMembership: (membership: Membership) => void;
   /** The membership changes that any log holds or held, once for each index that they had. */
@@ -39,10 +42,11 @@ export class Committed {
 
   constructor(
     disks: ReadonlyMap<MemberId, DurableRecord>,
-    { membership, onMembership }: MembershipParts,
+    { membership, baseIndex, onMembership }: MembershipParts,
   ) {
     this.#disks = disks;
     this.#membership = membership;
+    this.#baseIndex = baseIndex;
     this.#onMembership = onMembership;
   }
 
@@ -57,6 +61,14 @@ export class Committed {
 
   get count(): number {
     return this.#entries.length;
+  }
+
+  get #lastIndex(): number {
+    return this.#baseIndex + this.#entries.length;
+  }
+
+  #entryAt(index: number): Entry | undefined {
+    return this.#entries[index - this.#baseIndex - 1];
   }
 
   /** A new incarnation may have a lower commit index than the previous one. */
@@ -108,7 +120,7 @@ export class Committed {
     if (pending > 1) {
       throw new Violation(name, `m${id} has ${pending} uncommitted membership changes`);
     }
-    if (pending > 0 && this.#entries[commit - 1]?.term !== term) {
+    if (pending > 0 && this.#entryAt(commit)?.term !== term) {
       throw new Violation(name, `m${id} changes the membership before a commit in term ${term}`);
     }
   }
@@ -120,14 +132,10 @@ export class Committed {
     { seen, ledBefore }: { seen: number; ledBefore: boolean },
   ): boolean {
     // A snapshot is about to replace the log, whose own entries are superseded.
-    const known = this.#entries[commit - 1];
+    const known = this.#entryAt(commit);
     const isSuperseded = known !== undefined && applied <= seen && log.term(commit) !== known.term;
     if (commit > log.lastIndex() || isSuperseded) {
-      check(
-        commit <= this.#entries.length,
-        name,
-        () => `m${id} commits ${commit} without an entry`,
-      );
+      check(commit <= this.#lastIndex, name, () => `m${id} commits ${commit} without an entry`);
       return false;
     }
 
@@ -138,9 +146,9 @@ export class Committed {
     // Entries in a snapshot were already checked when other members committed them.
     const first = log.firstIndex();
     check(
-      first <= this.#entries.length + 1,
+      first <= this.#lastIndex + 1,
       name,
-      () => `m${id} begins at ${first}, committed is ${this.#entries.length}`,
+      () => `m${id} begins at ${first}, committed is ${this.#lastIndex}`,
     );
 
     const from = LogIndex(Math.max(seen + 1, first));
@@ -172,14 +180,14 @@ export class Committed {
 
   #onCommitted(id: MemberId, entry: Entry): void {
     const { index, term } = entry;
-    const known = this.#entries[index - 1];
+    const known = this.#entryAt(index);
     if (known !== undefined) {
       const agrees = known.term === term && hasSameContent(known, entry);
       check(agrees, name, () => `m${id} commits ${index}@${term}, it was ${index}@${known.term}`);
       return;
     }
 
-    check(this.#entries.length === index - 1, name, () => `commit ${index} leaves a gap`);
+    check(this.#lastIndex === index - 1, name, () => `commit ${index} leaves a gap`);
     this.#entries.push(entry);
     const before = this.#membership;
     const after = entry.kind === EntryKind.membership ? afterChange(before, entry) : before;

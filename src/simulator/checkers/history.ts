@@ -39,9 +39,10 @@ const firstRevision = 1;
 
 export class History {
   readonly #onRevision: OnRevision;
-  /** The changes of each revision. Revision 2 is at position 0. */
-  readonly #changes: (readonly Change[])[] = [];
-  readonly #applied: (readonly AppliedChange[])[] = [];
+  /** The changes of each revision that was not skipped. */
+  readonly #changes = new Map<number, readonly Change[]>();
+  readonly #applied = new Map<number, readonly AppliedChange[]>();
+  #latest = firstRevision;
   readonly #versions = new Map<string, KeyVersion[]>();
   readonly #lastRevisions = new Map<MemberId, number>();
 
@@ -51,7 +52,7 @@ export class History {
 
   /** The highest revision that any member has applied. */
   get latest(): Revision {
-    return Revision(this.#changes.length + firstRevision);
+    return Revision(this.#latest);
   }
 
   /** An incarnation starts with a store at `revision`. */
@@ -77,10 +78,7 @@ export class History {
     check(last === firstRevision, name, () => `m${id} raises revision ${last} to ${revision}`);
 
     this.#lastRevisions.set(id, revision);
-    while (this.latest < revision) {
-      this.#changes.push([]);
-      this.#applied.push([]);
-    }
+    this.#latest = Math.max(this.#latest, revision);
   }
 
   /** The key's state as of `revision`; undefined when there is none. */
@@ -121,11 +119,13 @@ export class History {
 
   /** What a revision changed, in the order of its txn. */
   changesOf(revision: number): readonly AppliedChange[] {
-    return this.#applied[revision - firstRevision - 1] ?? [];
+    return this.#applied.get(revision) ?? [];
   }
 
   #record(revision: number, changes: readonly Change[]): void {
-    this.#changes.push(
+    this.#latest = revision;
+    this.#changes.set(
+      revision,
       changes.map(({ kind, key, row, rowBytes }) => ({ kind, key, row: copyBytes(row), rowBytes })),
     );
     const applied = changes.map((change) => ({
@@ -145,7 +145,7 @@ export class History {
       this.#versions.set(key, versions);
     }
 
-    this.#applied.push(applied);
+    this.#applied.set(revision, applied);
     this.#onRevision(revision, applied);
   }
 
@@ -168,7 +168,7 @@ export class History {
   }
 
   #compare(id: MemberId, revision: number, changes: readonly Change[]): void {
-    const known = this.#changes[revision - firstRevision - 1] ?? [];
+    const known = this.#changes.get(revision) ?? [];
     let agrees = known.length === changes.length;
     for (let i = 0; i < known.length; i++) agrees &&= isSameChange(known[i], changes[i]);
     if (agrees) return;

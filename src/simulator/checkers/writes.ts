@@ -17,7 +17,7 @@ export class Writes {
   /** The revision at which each operation was applied, by operation ID. */
   readonly #revisions: (number | undefined)[] = [];
   /** The operation that created each revision. */
-  readonly #operations: (Operation | undefined)[] = [];
+  readonly #operations = new Map<number, Operation>();
   readonly #deletes: Operation[] = [];
   /** Revisions that deleted a key and put nothing: only responses identify their operations. */
   readonly #tombstones: Tombstone[] = [];
@@ -55,11 +55,11 @@ export class Writes {
 
   /** Call it at the end of the run, when no further write can be applied. */
   finish(): void {
-    for (const [revision, op] of this.#operations.entries()) {
+    for (const [revision, op] of this.#operations) {
       check(
-        op?.state !== "failed",
+        op.state !== "failed",
         name,
-        () => `${op && describeOperation(op)} was rejected but happened at ${revision}`,
+        () => `${describeOperation(op)} was rejected but happened at ${revision}`,
       );
     }
     this.#explainTombstones();
@@ -69,7 +69,7 @@ export class Writes {
     const reason = this.#findConflict(op, revision);
     if (reason !== undefined) throw new Violation(name, reason);
     this.#revisions[op.id] = revision;
-    this.#operations[revision] = op;
+    this.#operations.set(revision, op);
   }
 
   #findConflict(op: Operation, revision: number): string | undefined {
@@ -78,7 +78,7 @@ export class Writes {
       return `${describeOperation(op)} happens at ${before} and at ${revision}`;
     }
 
-    const other = this.#operations[revision];
+    const other = this.#operations.get(revision);
     if (other !== undefined && other !== op) {
       return `revision ${revision} belongs to ${describeOperation(op)} and ${describeOperation(other)}`;
     }
@@ -99,7 +99,7 @@ export class Writes {
       (op) => op.state === "unknown" && this.revisionOf(op) === undefined,
     );
     for (const { key, revision, appliedUs } of this.#tombstones) {
-      if (this.#operations[revision] !== undefined) continue;
+      if (this.#operations.has(revision)) continue;
 
       const at = unknown.findIndex(
         ({ action, callUs, floor }) =>

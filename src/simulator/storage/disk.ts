@@ -1,7 +1,7 @@
 // One member's log and store across restarts, with writes that are slow, stall or fail. A crash
 // loses or tears incomplete writes.
 
-import type { LogIndex, MemberId } from "../../base/brand.ts";
+import { type LogIndex, type MemberId, Term } from "../../base/brand.ts";
 import { emptyBytes } from "../../base/bytes.ts";
 import type { Prng } from "../../base/prng.ts";
 import type {
@@ -11,6 +11,7 @@ import type {
   RepairFloor,
   SnapshotMeta,
 } from "../../raft/types.ts";
+import { encodeSavedState, freshState, savedStateKey } from "../../state/mvcc/savedState.ts";
 import { type Engine, Table, type TableRow } from "../../storage/engine.ts";
 import { EngineFault } from "../../storage/engineFault.ts";
 import { MemoryBackend } from "../../storage/memory/memoryBackend.ts";
@@ -102,6 +103,15 @@ export class SimDisk {
   preload(puts: readonly TableRow[]): void {
     this.#preloaded = puts;
     this.#backend.engine.adopt(engineWith(puts));
+  }
+
+  /** Lets the log and the store begin after an index, before the first start. */
+  skipEntries(index: LogIndex, membership: Membership): void {
+    const term = Term(1);
+    const value = encodeSavedState({ ...freshState, applied: { index, term } });
+    this.preload([...this.#preloaded, { table: Table.meta, key: savedStateKey, value }]);
+    this.#store.beginAfter({ index, term, membership });
+    this.#parts.durable.reload(this.#store.log);
   }
 
   /** The time at which the log and the store will have finished all writes submitted so far. */

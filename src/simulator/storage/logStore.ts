@@ -1,10 +1,10 @@
 // A member's log across restarts: in memory, or in segments on a disk that tears unsynced writes.
 
-import type { MemberId } from "../../base/brand.ts";
+import { type MemberId, noMember } from "../../base/brand.ts";
 import { silentLog } from "../../base/ports.ts";
 import type { Prng } from "../../base/prng.ts";
-import type { Membership } from "../../raft/types.ts";
-import type { RaftLog } from "../../storage/wal/log.ts";
+import type { Membership, SnapshotMeta } from "../../raft/types.ts";
+import type { LogWrite, RaftLog } from "../../storage/wal/log.ts";
 import { MemoryLog } from "../../storage/wal/memoryLog.ts";
 import { type DiskRaftLog, openRaftLog } from "../../storage/wal/raftLog.ts";
 import { type DamageKind, LogCorrupter } from "../faults/damage.ts";
@@ -23,6 +23,8 @@ export interface LogStoreParts {
 export interface LogStore {
   /** The log as the current incarnation finds it. */
   readonly log: RaftLog;
+  /** Makes the new log begin after a snapshot, as a restore does. */
+  beginAfter(snapshot: SnapshotMeta): void;
   /** Call it after every write to the log. */
   afterSave(): void;
   /** Simulates a crash. @returns what survived of the writes that were not finished. */
@@ -36,6 +38,12 @@ export interface LogStore {
   makeSpace(): void;
 }
 
+const snapshotWrite = (snapshot: SnapshotMeta): LogWrite => ({
+  hardState: { term: snapshot.term, vote: noMember, commit: snapshot.index },
+  entries: [],
+  snapshot,
+});
+
 export class MemoryStore implements LogStore {
   readonly #random: Prng;
   #log: MemoryLog;
@@ -47,6 +55,11 @@ export class MemoryStore implements LogStore {
 
   get log(): RaftLog {
     return this.#log;
+  }
+
+  beginAfter(snapshot: SnapshotMeta): void {
+    this.#log.save(snapshotWrite(snapshot), true, () => {});
+    this.#log = this.#log.afterCrash(this.#log.pendingCount);
   }
 
   afterSave(): void {}
@@ -96,6 +109,13 @@ export class SegmentStore implements LogStore {
 
   get log(): RaftLog {
     return this.#log;
+  }
+
+  beginAfter(snapshot: SnapshotMeta): void {
+    this.#log.save(snapshotWrite(snapshot), true, () => {});
+    while (this.#disk.syncs.length > 0) this.#disk.completeSync();
+    this.#log.close();
+    this.#reopen();
   }
 
   afterSave(): void {
