@@ -1,6 +1,7 @@
 // Coverage marks: rare states, and pairs of activities that were in progress on one member at once.
 // test/simulator/requiredMarks.ts lists those that a run must reach.
 
+import { reclaimerId } from "../member/leases/leaseReclaimer.ts";
 import { AlarmKind } from "../protocol/proto/maintenanceCodec.ts";
 import type { Applier } from "../state/apply/applier.ts";
 import type { WatchHub } from "../state/watch/hub.ts";
@@ -38,7 +39,8 @@ export class Coverage {
     this.#world = world;
   }
 
-  afterTurn({ store, alarms }: Applier, hub: WatchHub): void {
+  afterTurn(applier: Applier, hub: WatchHub): void {
+    const { store, alarms } = applier;
     const { sites, config, queue } = this.#world;
     const { quotaBytes, indexBytes, memoryBytes, chunkKeys } = config.features;
     const { download, defragment, read } = this.open;
@@ -56,6 +58,7 @@ export class Coverage {
       this.#keyCount = store.keyCount;
     }
     if (store.hasWaitingCopies) sites.count("write.lazyCopy");
+    if (applier.lastBatchOf(reclaimerId) !== undefined) sites.count("lease.reclaimed");
 
     let active = 0;
     if (download > 0) active |= 1 << 0;

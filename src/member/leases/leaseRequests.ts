@@ -43,8 +43,11 @@ export interface LeaseEnd {
 export interface LeaseRequests {
   /** Minimum TTL, to which the proposer of a grant raises shorter ones. */
   readonly ttlSecMin: number;
-  /** Picks a positive id that is not in use on this member. */
-  pickId(): LeaseId;
+  /**
+   * Picks a positive id that is not in use on this member.
+   * @param isDisposable see disposableIds.ts.
+   */
+  pickId(isDisposable?: boolean): LeaseId;
   /** Renews a lease without a log entry, since only the leader counts its time. */
   renew(id: LeaseId, sink: RenewSink): void;
   /** @param options `keys`: also return the attached keys. */

@@ -44,6 +44,8 @@ export interface LeaseTermParts {
   /** Index of the last applied entry. */
   readonly applied: () => LogIndex;
   readonly propose: Propose;
+  /** Whether an expiry of the lease is in the log that this object has not proposed. */
+  readonly isReclaimed?: (id: LeaseId) => boolean;
   /** Called when leases for which `renew` returned "wait" may be tried again. */
   readonly onSettled: () => void;
   /** See MemberPorts.onLeaseExpired. */
@@ -113,6 +115,7 @@ export class LeaseTerm implements LeaseSink {
     const lease = this.lessor.get(id);
     if (lease === undefined) return 0;
     if (this.#expiring.has(id) || !this.#checkpoints.mayRenew(lease)) return "wait";
+    if (this.#parts.isReclaimed?.(id) === true) return "wait";
 
     this.#deadlines.set(id, this.#parts.clock.nowMs() + lease.ttlSec * 1_000);
     return lease.ttlSec;

@@ -10,6 +10,7 @@
 // - in `#forwards`, until the leader replies.
 //
 // The files of this folder explain the races that src/docs/internals/leases.md lists.
+
 import { assert, unreachable } from "../../base/assert.ts";
 import { LeaseId, type MemberId, noLease, noMember } from "../../base/brand.ts";
 import { fromLatin1 } from "../../base/bytes.ts";
@@ -30,6 +31,8 @@ import { requestTicksMax } from "../events.ts";
 import { sendMessage } from "../peer/messageFrame.ts";
 import type { PeerMessage } from "../peer/messages.ts";
 import type { RoundCompletion } from "../reads/reads.ts";
+import type { Capacity } from "../store/capacity.ts";
+import { isDisposableId, toDisposableId } from "./disposableIds.ts";
 import { LeaderProof } from "./leaderProof.ts";
 import { LeaseForwards } from "./leaseForwards.ts";
 import { computeGraceMs, computeLeaseTtlSecMin } from "./leaseProposals.ts";
@@ -43,6 +46,7 @@ import {
   rejectLocal,
   respondToLocal,
 } from "./leaseQueries.ts";
+import { LeaseReclaimer } from "./leaseReclaimer.ts";
 import {
   type LeaseEnd,
   type LeaseRequests,
@@ -61,11 +65,14 @@ export class Leases implements LeaseRequests {
   readonly ttlSecMin: number;
   readonly #context: MemberContext;
   readonly #admission: Admission;
+  readonly #capacity: Pick<Capacity, "isShortOfLeases">;
   readonly #forwards: LeaseForwards;
   readonly #graceMs: number;
   readonly #waitTicksMax: number;
 
   #leaderTermState: LeaseTerm | undefined;
+  /** It exists together with `#leaderTermState`. */
+  #reclaimer: LeaseReclaimer | undefined;
   readonly #proof: LeaderProof;
   /** The commit index at the time of the proof. */
   #provenIndex = 0;
@@ -83,12 +90,17 @@ export class Leases implements LeaseRequests {
   #isStopped = false;
   #renewedCount = 0;
 
-  constructor(context: MemberContext, admission: Admission) {
+  constructor(
+    context: MemberContext,
+    admission: Admission,
+    capacity: Pick<Capacity, "isShortOfLeases">,
+  ) {
     const { ports } = context;
     const { incarnation } = context.identity;
     const { timing } = context.settings;
     this.#context = context;
     this.#admission = admission;
+    this.#capacity = capacity;
 
     const send = (to: MemberId, message: PeerMessage): boolean =>
       sendMessage(ports.link, to, message);
@@ -175,12 +187,13 @@ export class Leases implements LeaseRequests {
     return new SortSteps({ count: ids.length, at, order: (a, b) => a.endMs - b.endMs });
   }
 
-  pickId(): LeaseId {
+  pickId(isDisposable = false): LeaseId {
     const { random } = this.#context.ports;
     for (;;) {
       const high = BigInt(random.integer(2 ** 31));
-      const id = LeaseId((high << 32n) | BigInt(random.integer(2 ** 32)));
-      if (id !== noLease && !this.exists(id)) return id;
+      const drawn = LeaseId((high << 32n) | BigInt(random.integer(2 ** 32)));
+      const id = isDisposable ? toDisposableId(drawn) : drawn;
+      if (id !== noLease && isDisposableId(id) === isDisposable && !this.exists(id)) return id;
     }
   }
 
@@ -237,6 +250,7 @@ export class Leases implements LeaseRequests {
     const leadership = this.#refreshLeadership();
     leadership?.setPaused(this.#context.state.isPaused);
     leadership?.tick();
+    this.#reclaimer?.tick();
     if (this.#count === 0) return leadership !== undefined && leadership.lessor.count > 0;
 
     const unanswered = this.#forwards.takeOlder(this.#context.ports.clock.nowMs() - retryMs);
@@ -289,7 +303,7 @@ export class Leases implements LeaseRequests {
     this.#endTerm();
     if (term === undefined || this.#isStopped) return undefined;
 
-    this.#leaderTermState = new LeaseTerm({
+    const leaseTerm = new LeaseTerm({
       term,
       lessor: this.#lessor,
       clock: this.#context.ports.clock,
@@ -297,15 +311,32 @@ export class Leases implements LeaseRequests {
       checkpointPeriodSec: this.#context.settings.leaseCheckpointSec,
       applied: () => state.current.applied,
       propose: this.#admission.propose,
+      isReclaimed: (id) => this.#reclaimer?.has(id) === true,
       onSettled: () => this.#requeueWaitingRenewals(),
       onExpired: this.#context.ports.onLeaseExpired,
     });
-    return this.#leaderTermState;
+    this.#leaderTermState = leaseTerm;
+    this.#reclaimer = this.#createReclaimer(leaseTerm);
+    return leaseTerm;
+  }
+
+  #createReclaimer(leaseTerm: LeaseTerm): LeaseReclaimer {
+    const { raft, state, ports } = this.#context;
+    return new LeaseReclaimer({
+      term: leaseTerm.term,
+      raft,
+      state: state.current,
+      isNeeded: () => this.#capacity.isShortOfLeases && this.#admission.proposalError === undefined,
+      ageMs: ({ id, ttlSec }) => ports.clock.nowMs() + 1_000 * ttlSec - leaseTerm.endMs(id),
+      requestTurn: () => ports.requestTurn(),
+      onSettled: () => this.#requeueWaitingRenewals(),
+    });
   }
 
   #endTerm(): void {
     this.#leaderTermState?.end();
     this.#leaderTermState = undefined;
+    this.#reclaimer = undefined;
     this.#proof.end();
   }
 

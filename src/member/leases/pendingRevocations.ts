@@ -7,8 +7,8 @@ import type { LeaseId, LogIndex } from "../../base/brand.ts";
 import { decodeLeaseIdRequest } from "../../protocol/proto/leaseCodec.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
 import { type Entry, EntryKind } from "../../raft/types.ts";
-import { findAuthenticatedBody } from "../../state/apply/authenticatedCommand.ts";
-import { CommandKind, forEachCommand } from "../../state/apply/command.ts";
+import { forEachUnwrappedCommand } from "../../state/apply/authenticatedCommand.ts";
+import { CommandKind } from "../../state/apply/command.ts";
 
 export class PendingRevocations {
   /** The index of the last entry that revokes each lease. */
@@ -20,12 +20,9 @@ export class PendingRevocations {
 
   add({ kind, index, data }: Entry): void {
     if (kind !== EntryKind.normal) return;
-    forEachCommand(data, (outerKind, from, to) => {
-      const isAuthenticated = outerKind === CommandKind.authenticated;
-      if ((isAuthenticated ? data[from] : outerKind) !== CommandKind.leaseRevoke) return;
-
-      const bodyFrom = isAuthenticated ? findAuthenticatedBody(data, from) : from;
-      const request = decodeLeaseIdRequest(data.subarray(bodyFrom, to));
+    forEachUnwrappedCommand(data, (command, from, to) => {
+      if (command !== CommandKind.leaseRevoke) return;
+      const request = decodeLeaseIdRequest(data.subarray(from, to));
       if (!(request instanceof Malformed)) this.#indexes.set(request.id, index);
     });
   }

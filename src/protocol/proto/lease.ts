@@ -8,6 +8,11 @@ export interface LeaseGrantRequest {
   readonly ttlSec: number;
   /** With 0, the server chooses the ID. */
   readonly id: LeaseId;
+  /**
+   * Whether the lease is only for one write, so that it may end early once it has no keys. This
+   * field is Quorlet's own: etcd ignores it, and so does a member if the client chooses the ID.
+   */
+  readonly isDisposable?: boolean;
 }
 
 /** LeaseRevokeRequest and LeaseKeepAliveRequest, which only contain the id. */

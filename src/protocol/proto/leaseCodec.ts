@@ -34,19 +34,25 @@ const decodedHeader: Field<ResponseHeader> = {
   write: () => unreachable("the responses have their own encoders"),
 };
 
+/** The number of this field, 1000, is far above those of etcd. */
+const disposableTag = 1_000 << 3;
+
 export function decodeLeaseGrantRequest(bytes: Uint8Array): LeaseGrantRequest | Malformed {
   const reader = new Reader(bytes);
   let ttlSec = 0;
   let id = noLease;
+  let isDisposable = false;
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === 0x08) ttlSec = reader.int64();
     else if (tag === 0x10) id = reader.leaseId();
+    else if (tag === disposableTag) isDisposable = reader.bool();
     else reader.skip(tag, 2);
   }
-  return reader.fault ?? { ttlSec, id };
+  return reader.fault ?? (isDisposable ? { ttlSec, id, isDisposable } : { ttlSec, id });
 }
 
 export function encodeLeaseGrantRequest(writer: Writer, request: LeaseGrantRequest): Uint8Array {
+  writer.bool(disposableTag, request.isDisposable === true);
   writer.id(0x10, request.id);
   writer.integer(0x08, request.ttlSec);
   return writer.finish();

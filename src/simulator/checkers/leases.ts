@@ -1,5 +1,5 @@
 // A lease lasts at least its TTL, counted from the request, and expires eventually. Its keys are
-// deleted with it, exactly once.
+// deleted with it, exactly once. A disposable lease may end early, but only while it has no key.
 import type { LeaseId } from "../../base/brand.ts";
 import type { AppliedChange } from "./history.ts";
 import { check } from "./violation.ts";
@@ -64,6 +64,8 @@ export class HeldLease {
   #expiredUs: number | undefined;
   #isRevokeRequested = false;
   #keyExists = false;
+  /** Set from the request to delete the key until the key is written again. */
+  #isDetached = false;
 
   constructor(parts: { id: LeaseId; key: string; nowUs: () => number; driftMax: number }) {
     this.id = parts.id;
@@ -78,6 +80,11 @@ export class HeldLease {
 
   onRevoke(): void {
     this.#isRevokeRequested = true;
+  }
+
+  /** The client of a disposable lease asks to delete its key. */
+  onDetach(): void {
+    this.#isDetached = true;
   }
 
   /** A request sent at `callUs` returned a TTL of `ttlSec`. */
@@ -107,17 +114,18 @@ export class HeldLease {
       () => `${this.key} is written after its lease expired`,
     );
     this.#keyExists = true;
+    this.#isDetached = false;
   }
 
   onKeyDeleted(revision: number): void {
     check(this.#keyExists, name, () => `${this.key} is deleted at ${revision} and was not there`);
     this.#keyExists = false;
-    this.onExpired();
+    if (!this.#isDetached) this.onExpired();
   }
 
   #checkExpiry(): void {
     const expiredUs = this.#expiredUs;
-    if (expiredUs === undefined || this.#isRevokeRequested) return;
+    if (expiredUs === undefined || this.#isRevokeRequested || this.#isDetached) return;
     check(
       expiredUs >= this.#validUntilUs,
       name,

@@ -1,6 +1,8 @@
 // A client with one lease at a time: it is granted, a key is attached, it is kept alive through any
-// member, and in the end revoked or abandoned.
+// member, and in the end revoked or abandoned. The key of a disposable lease is first deleted and
+// written again a few times.
 
+import { emptyBytes, utf8Bytes } from "../../base/bytes.ts";
 import {
   type EtcdError,
   errLeaseNotFound,
@@ -8,8 +10,9 @@ import {
   errTooManyLeases,
   errUserEmpty,
 } from "../../base/errors.ts";
+import { isDisposableId } from "../../member/leases/disposableIds.ts";
 import type { MemberService } from "../../member/service.ts";
-import { encodePutRequest } from "../../protocol/proto/encodeRequests.ts";
+import { encodeDeleteRangeRequest, encodePutRequest } from "../../protocol/proto/encodeRequests.ts";
 import { encodeLeaseIdRequest } from "../../protocol/proto/leaseCodec.ts";
 import { CommandKind } from "../../state/apply/command.ts";
 import type { Outcome } from "../../state/apply/outcome.ts";
@@ -29,6 +32,8 @@ const lateRenewalOneIn = 4;
 /** The timeout of a request. */
 const timeoutUs = 1_500_000;
 const pauseUsMax = 1_000_000;
+/** The key of a disposable lease stays after one in this many puts. */
+const lastPutOneIn = 10;
 /** The IDs are above all that members choose, and far beyond what a number holds exactly. */
 const firstLease = 1n << 61n;
 
@@ -60,7 +65,7 @@ export class LeaseClient {
   }
 
   #grant(): void {
-    const { id, ttlSec, body } = this.#holder.nextLease();
+    const { id, ttlSec, body } = this.#holder.nextLease(this.#world.random.oneIn(3));
     const lease = this.#checker.open(id);
     const { sites, queue } = this.#world;
     const callUs = queue.nowUs;
@@ -87,7 +92,23 @@ export class LeaseClient {
     this.#propose(CommandKind.put, body, {
       onOutcome: () => this.#world.sites.count("lease.attach"),
       onRejected: (error) => this.#onRejected(lease, error),
-      next: () => this.#hold(lease, ttlSec),
+      next: (result) => {
+        const mayDetach = result === "done" && lease.keyExists && isDisposableId(lease.id);
+        if (mayDetach && !this.#world.random.oneIn(lastPutOneIn)) this.#detach(lease, ttlSec);
+        else this.#hold(lease, ttlSec);
+      },
+    });
+  }
+
+  #detach(lease: HeldLease, ttlSec: number): void {
+    lease.onDetach();
+    const request = { key: utf8Bytes(lease.key), rangeEnd: emptyBytes, prevKv: false };
+    const body = encodeDeleteRangeRequest(this.#holder.writer, request).slice();
+    this.#propose(CommandKind.deleteRange, body, {
+      onOutcome: () => {},
+      onRejected: (error) => this.#onRejected(lease, error),
+      next: (result) =>
+        result === "done" ? this.#attach(lease, ttlSec) : this.#hold(lease, ttlSec),
     });
   }
 

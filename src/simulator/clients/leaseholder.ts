@@ -1,5 +1,7 @@
 // What all clients with leases share: delays, lease IDs and the choice of a member.
+
 import { LeaseId } from "../../base/brand.ts";
+import { toDisposableId } from "../../member/leases/disposableIds.ts";
 import type { MemberService } from "../../member/service.ts";
 import { encodeLeaseGrantRequest } from "../../protocol/proto/leaseCodec.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
@@ -55,9 +57,10 @@ export class Leaseholder {
     });
   }
 
-  nextLease(): LeaseRequest {
+  nextLease(isDisposable = false): LeaseRequest {
     const { ttlSecMin, ttlSecMax } = this.#parts;
-    const id = LeaseId(this.#nextId);
+    const number = this.#nextId - this.#parts.firstLease;
+    const id = isDisposable ? toDisposableId(number << 24n) : LeaseId(this.#nextId);
     this.#nextId++;
 
     const ttlSec = ttlSecMin + this.#world.random.integer(ttlSecMax - ttlSecMin + 1);

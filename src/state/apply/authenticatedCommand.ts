@@ -10,7 +10,7 @@
 import { utf8Bytes, utf8Text } from "../../base/bytes.ts";
 import { anonymous, internalCaller } from "../auth/access.ts";
 import type { Caller } from "../auth/caller.ts";
-import type { CommandKind } from "./command.ts";
+import { CommandKind, forEachCommand } from "./command.ts";
 
 const headBytes = 10;
 /** Longer commands get a buffer of their own. */
@@ -61,6 +61,17 @@ export class AuthenticatedCommandWriter {
 /** @returns the offset of the body in the command that starts at `from`. */
 export const findAuthenticatedBody = (data: Uint8Array, from: number): number =>
   from + headBytes + (data[from + 8] ?? 0) + 0x100 * (data[from + 9] ?? 0);
+
+/** Like `forEachCommand`, but visits the inner command in place of an authenticated one. */
+export function forEachUnwrappedCommand(
+  data: Uint8Array,
+  visit: (kind: CommandKind, from: number, to: number) => void,
+): void {
+  forEachCommand(data, (kind, from, to) => {
+    if (kind !== CommandKind.authenticated) visit(kind, from, to);
+    else visit(data[from] as CommandKind, findAuthenticatedBody(data, from), to);
+  });
+}
 
 /** @param from offset of the head in `data`. */
 export function readAuthenticated(data: Uint8Array, from: number): AuthenticatedCommand {

@@ -42,6 +42,7 @@ interface LeaseRecord extends Holder {
   remainingSec: number;
   changedIndex: LogIndex;
   owner: Owner;
+  hasHadKeys: boolean;
 }
 
 /** A client that has granted leases. Each member remembers this for itself, until it restarts. */
@@ -90,10 +91,7 @@ export class Lessor {
 
   /** @throws {AssertionFailure} for an unknown format. */
   loadRow(key: Uint8Array, value: Uint8Array): void {
-    const { id, ttlSec, remainingSec, changedIndex } = decodeLeaseRow(key, value);
-    const owner = this.#addToOwner("");
-    this.#leases.set(id, { id, ttlSec, remainingSec, changedIndex, slots: undefined, owner });
-    this.#digest ^= leaseDigest(id, ttlSec);
+    this.#add(decodeLeaseRow(key, value));
   }
 
   /** Must be called before keys are attached. */
@@ -117,7 +115,7 @@ export class Lessor {
     return this.#leases.get(id);
   }
 
-  /** Returns the leases in any order. None may be granted or removed during the iteration. */
+  /** Returns the stored leases in any order, and then those that were granted since, oldest first. */
   all(): Iterable<GrantedLease> {
     return this.#leases.values();
   }
@@ -158,10 +156,7 @@ export class Lessor {
    */
   grant(id: LeaseId, ttlSec: number, index: LogIndex): GrantedLease {
     assert(!this.#leases.has(id), "a lease is granted once");
-    const owner = this.#addToOwner("");
-    const lease = { id, ttlSec, remainingSec: 0, changedIndex: index, slots: undefined, owner };
-    this.#leases.set(id, lease);
-    this.#digest ^= leaseDigest(id, ttlSec);
+    const lease = this.#add({ id, ttlSec, remainingSec: 0, changedIndex: index });
     this.#sink?.onGranted(lease);
     return lease;
   }
@@ -240,6 +235,16 @@ export class Lessor {
     return this.#keys.isSettled ? slots : slots.filter((slot) => this.#keys.isAlive(slot));
   }
 
+  /** After a long deletion, it may be true for some more time. */
+  hasKeys(id: LeaseId): boolean {
+    return this.#leases.get(id)?.slots !== undefined;
+  }
+
+  /** Each member remembers this for itself, until it restarts. */
+  hasHadKeys(id: LeaseId): boolean {
+    return this.#leases.get(id)?.hasHadKeys === true;
+  }
+
   keyCountOf(id: LeaseId): number {
     return this.#keys.isSettled ? this.#attachedCountOf(id) : this.copySlots(id).length;
   }
@@ -252,6 +257,7 @@ export class Lessor {
   attach(id: LeaseId, slot: number): void {
     const lease = this.#leases.get(id);
     if (lease === undefined) this.#hasOrphans = true;
+    else lease.hasHadKeys = true;
     // An attached slot needs this too, since a long deletion may have hidden its key meanwhile.
     if (this.#coverage.size > 0) this.#coverage.get(id)?.onAttached(this.#keys.text(slot));
     if (this.#attached.leaseOf(slot) === lease) return;
@@ -269,6 +275,22 @@ export class Lessor {
   detach(slot: number): void {
     this.#attached.detach(slot);
     this.#attachedCount = this.#attached.count;
+  }
+
+  #add({ id, ttlSec, remainingSec, changedIndex }: GrantedLease): LeaseRecord {
+    const owner = this.#addToOwner("");
+    const lease = {
+      id,
+      ttlSec,
+      remainingSec,
+      changedIndex,
+      slots: undefined,
+      owner,
+      hasHadKeys: false,
+    };
+    this.#leases.set(id, lease);
+    this.#digest ^= leaseDigest(id, ttlSec);
+    return lease;
   }
 
   #addToOwner(client: string): Owner {

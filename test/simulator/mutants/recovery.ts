@@ -165,6 +165,13 @@ const leases: readonly Mutant[] = [
     focus: renewalsAtOldLeader,
   },
   {
+    name: "a disposable lease is reclaimed although a put in the log attaches a key",
+    trap: "own",
+    file: "src/member/leases/leaseReclaimer.ts",
+    find: `.filter((id) => !awaited.has(id))`,
+    replace: ``,
+  },
+  {
     name: "an expiring lease can be renewed",
     trap: deposed,
     file: "src/member/leases/leaseTerm.ts",

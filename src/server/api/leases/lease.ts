@@ -50,7 +50,7 @@ export class LeaseService extends Service {
   readonly grant = unaryMethod(decodeLeaseGrantRequest, (call, request) => {
     const { leases } = this.member;
     // Record the chosen id and the raised TTL in the log, so that all members use the same ones.
-    const id = request.id === noLease ? leases.pickId() : request.id;
+    const id = request.id === noLease ? leases.pickId(request.isDisposable) : request.id;
     const ttlSec = Math.max(request.ttlSec, leases.ttlSecMin);
     const body = encodeLeaseGrantRequest(this.writer, { id, ttlSec });
     this.#propose(call, CommandKind.leaseGrant, body);
