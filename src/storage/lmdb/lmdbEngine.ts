@@ -472,6 +472,7 @@ function openStore(addon: LmdbAddon, { directory, owner, ...options }: LmdbOptio
   } catch (error) {
     // The failure to open it is the one to report.
     attempt(() => env?.close());
-    throw toEngineFault(error, directory);
+    // Opening writes a few pages at most, and its error is classified at once.
+    throw toEngineFault(error, directory, true);
   }
 }

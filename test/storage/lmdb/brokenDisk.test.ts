@@ -12,7 +12,12 @@ import { numbered, onEachEngine, submit } from "./storeFixture.ts";
 const mapBytes = 1 << 20;
 
 /** @returns the kinds of the faults of two batches that fail with EIO. */
-async function failTwice(t: TestContext, engine: EngineName, freeMib: number): Promise<string[]> {
+async function failTwice(
+  t: TestContext,
+  engine: EngineName,
+  freeMib: number,
+  { failsToOpen = false } = {},
+): Promise<string[]> {
   const env = loadAddon(engine).open({ directory: tempDir(), mapBytes });
   const prototype: LmdbEnv = Object.getPrototypeOf(env);
   env.close();
@@ -22,6 +27,11 @@ async function failTwice(t: TestContext, engine: EngineName, freeMib: number): P
     setImmediate(done, new Error("Input/output error"));
   };
   t.mock.method(prototype, "write", failWrite);
+  if (failsToOpen) {
+    t.mock.method(prototype, "openTable", () => {
+      throw new Error("Input/output error");
+    });
+  }
   t.mock.method(fs, "statfsSync", () => ({ bsize: 1 << 20, blocks: 1_000, bavail: freeMib }));
 
   const kinds: string[] = [];
@@ -37,5 +47,6 @@ async function failTwice(t: TestContext, engine: EngineName, freeMib: number): P
 onEachEngine("EIO means a broken disk, unless the disk may have been full", async (engine, t) => {
   assert.deepEqual(await failTwice(t, engine, 100), ["io", "io"]);
   assert.deepEqual(await failTwice(t, engine, 40), ["noSpace", "io"], "a disk at its reserve");
+  assert.deepEqual(await failTwice(t, engine, 40, { failsToOpen: true }), ["noSpace", "io"]);
   assert.deepEqual(await failTwice(t, engine, 2), ["noSpace", "noSpace"]);
 });
