@@ -1,7 +1,6 @@
 // Why a connection could not be opened, or has ended. Code decides by the step and the code of a
 // failure, never by its message. Browsers load this file too.
 import { errorCode, errorMessage, isError } from "../base/builtins.ts";
-import { proxyTexts } from "./errorText.ts";
 
 /**
  * - `proxy`: all that concerns an outgoing proxy or a tunnel, including its own lookup and TLS.
@@ -38,8 +37,11 @@ const kinds = {
 
   PROXY_FAILED: temporary,
   PROXY_DENIED: lasting,
-  PROXY_LOGIN_MISSING: { ...lasting, remedy: `: ${proxyTexts.noLogin}` },
-  PROXY_LOGIN_REJECTED: { ...lasting, remedy: `: ${proxyTexts.wrongLogin}` },
+  PROXY_LOGIN_MISSING: { ...lasting, remedy: ": add a user and password to the proxy's URL" },
+  PROXY_LOGIN_REJECTED: {
+    ...lasting,
+    remedy: ": the proxy rejected the user and password, or does not accept Basic authentication",
+  },
   PROXY_UNTRUSTED: {
     ...lasting,
     remedy:

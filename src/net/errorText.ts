@@ -9,8 +9,6 @@ export const tlsTimeoutText = timeoutText("the TLS handshake");
 
 export const lookupTimeoutText = (host: string): string => timeoutText(`the lookup of ${host}`);
 
-export const tlsRequiredText = "the port requires TLS";
-
 /** A response that has no reason of its own. */
 export const httpStatusText = (status: number | string | undefined): string =>
   `HTTP status ${status}`;
@@ -18,11 +16,7 @@ export const httpStatusText = (status: number | string | undefined): string =>
 export const otherMemberText = "leads to another member";
 
 /** Why a proxy has refused a CONNECT request. */
-export const proxyTexts = {
-  unreachable: "the proxy cannot reach the server",
-  wrongLogin: "the proxy rejected the user and password, or does not accept Basic authentication",
-  noLogin: "add a user and password to the proxy's URL",
-} as const;
+export const proxyTexts = { unreachable: "the proxy cannot reach the server" } as const;
 
 /** Why no proxy was used, although the environment names one. */
 export const unusedProxyTexts = {

@@ -1,7 +1,7 @@
 // Selects the outgoing HTTP proxy for a URL, by the rules of Go's programs such as etcd.
 // The URL of a proxy may contain a password, which no message may show.
 
-import { proxyTexts, unusedProxyTexts } from "./errorText.ts";
+import { unusedProxyTexts } from "./errorText.ts";
 
 type Variables = Readonly<Record<string, string | undefined>>;
 
@@ -18,10 +18,6 @@ const loopback = ["localhost", "127.0.0.0/8", "::1"];
 
 /** Precedes the origin of a proxy that has failed. */
 export const proxyErrorText = "through the proxy ";
-
-/** Whether an error message says that a proxy needs another login. */
-export const isLoginRejection = (message: string): boolean =>
-  message.includes(proxyTexts.wrongLogin) || message.includes(proxyTexts.noLogin);
 
 const noProxy: ProxyRules = { http: undefined, https: undefined, exceptions: "" };
 /** Rules that use no proxy, even if the thread has a default one. */

@@ -67,7 +67,7 @@ export interface ClusterSettings {
   /** Without detailed errors, receives the cause of a timeout if a proxy was ignored. */
   readonly warn?: (message: string) => void;
   /** After a timeout, receives the last connection error of each endpoint. */
-  readonly failures?: Map<string, string>;
+  readonly failures?: Map<string, ConnectFailure>;
 }
 
 /** The timeouts that the user has set. Long-running commands apply these, but not the defaults. */
@@ -432,7 +432,7 @@ export class ClusterConnection {
 
   timeoutError(timeoutMs: number, lastError?: EtcdError): EtcdError {
     for (const [endpoint, failure] of this.#sockets?.errors ?? []) {
-      this.#settings.failures?.set(endpoint, failure.message);
+      this.#settings.failures?.set(endpoint, failure);
     }
 
     const failures = this.#listFailures({ isLate: true });

@@ -3,14 +3,10 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { shellWord } from "../../base/text/shellWord.ts";
-import { tlsRequiredText } from "../../net/errorText.ts";
+import { type ConnectFailure, needsCertificates } from "../../net/connectFailure.ts";
 import { pkiName } from "../../storage/directory/dataDir.ts";
 import { serviceDataDir } from "./target.ts";
 
-/**
- * The errors of a client that has neither the CA nor a certificate of a cluster with mutual TLS.
- */
-const tlsError = new RegExp(`${tlsRequiredText}|certificate`, "i");
 const thisHost = /^(https?:\/\/)?(127\.[\d.]+|localhost|\[::1\])?:/;
 
 /**
@@ -18,10 +14,10 @@ const thisHost = /^(https?:\/\/)?(127\.[\d.]+|localhost|\[::1\])?:/;
  * @returns undefined if nothing points to a member of `init` or `join`.
  */
 export function dataDirHint(
-  failures: ReadonlyMap<string, string>,
+  failures: ReadonlyMap<string, ConnectFailure>,
   environment: NodeJS.ProcessEnv,
 ): string | undefined {
-  const needsTls = [...failures.values()].some((reason) => tlsError.test(reason));
+  const needsTls = [...failures.values()].some(needsCertificates);
   const isLocal = [...failures.keys()].every((endpoint) => thisHost.test(endpoint));
   const dataDir = [environment.ETCD_DATA_DIR, serviceDataDir].find(
     (directory) => directory && existsSync(join(directory, pkiName)),

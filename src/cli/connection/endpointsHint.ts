@@ -1,3 +1,4 @@
+import type { ConnectFailure } from "../../net/connectFailure.ts";
 import { globalFlags } from "../globals.ts";
 
 /**
@@ -5,11 +6,11 @@ import { globalFlags } from "../globals.ts";
  * @param failures the connection errors, by endpoint, of a command line without --endpoints.
  */
 export function endpointsHint(
-  failures: ReadonlyMap<string, string>,
+  failures: ReadonlyMap<string, ConnectFailure>,
   environment: NodeJS.ProcessEnv,
 ): string | undefined {
   const { fallback } = globalFlags.endpoints;
-  const isRefused = failures.get(fallback)?.includes("ECONNREFUSED");
+  const isRefused = failures.get(fallback)?.code === "ECONNREFUSED";
   if (!isRefused || environment.ETCDCTL_ENDPOINTS) return undefined;
 
   return [

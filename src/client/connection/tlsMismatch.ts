@@ -6,7 +6,6 @@ import type { ConnectionOptions } from "node:tls";
 import { attempt } from "../../base/attempt.ts";
 import { type ConnectFailure, createFailure, type OwnCode } from "../../net/connectFailure.ts";
 import { type DialOptions, dial } from "../../net/dial.ts";
-import { tlsRequiredText } from "../../net/errorText.ts";
 
 const probeMsMax = 1_000;
 
@@ -48,7 +47,7 @@ export async function explainEarlyClose(
     (error: NodeJS.ErrnoException) => /^ERR_SSL_.*ALERT/.test(error.code ?? ""),
   );
 
-  return usesTls ? explain("TLS_REQUIRED", tlsRequiredText) : failure;
+  return usesTls ? explain("TLS_REQUIRED", "the port requires TLS") : failure;
 }
 
 /** @returns undefined unless the certificate has expired by this host's clock. */

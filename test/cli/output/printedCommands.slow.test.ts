@@ -1,4 +1,5 @@
 // Commands that the program prints must work as printed.
+
 import assert from "node:assert/strict";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,6 +13,7 @@ import { endpointsHint } from "../../../src/cli/connection/endpointsHint.ts";
 import { parseLine } from "../../../src/cli/flags/clientSyntax.ts";
 import { addClientFlags, globalFlags } from "../../../src/cli/globals.ts";
 import { flagsOfCommand } from "../../../src/cli/serve/commandFlags.ts";
+import { ConnectFailure } from "../../../src/net/connectFailure.ts";
 import { Cluster } from "../../../src/quorlet.ts";
 import { projectRoot } from "../../support/paths.ts";
 import { ready, SetupHost } from "../../support/servers/setupHost.ts";
@@ -97,10 +99,14 @@ test("on the host of an init cluster, the advice of doctor and of a failed comma
   assert.ok(stderr.endsWith(`add --data-dir ${host.dataDir}\n`), stderr);
 });
 
+const refused = new ConnectFailure("tcp", "ECONNREFUSED", "connection refused");
+const untrusted = new ConnectFailure("tls", "UNABLE_TO_VERIFY_LEAF_SIGNATURE", "unable to verify");
+
 test("--data-dir is suggested only if a member of init may be the cause", () => {
-  const hintFor = (reason: string) => dataDirHint(new Map([["host1:2379", reason]]), {});
-  assert.match(hintFor("unable to verify the first certificate") ?? "", /add --data-dir/);
-  assert.equal(hintFor("connection refused (ECONNREFUSED)"), undefined);
+  const hintFor = (failure: ConnectFailure) => dataDirHint(new Map([["host1:2379", failure]]), {});
+  assert.match(hintFor(untrusted) ?? "", /add --data-dir/);
+  assert.equal(hintFor(refused), undefined);
+  assert.equal(hintFor(new ConnectFailure("proxy", "PROXY_UNTRUSTED", "certificate")), undefined);
 });
 
 test("snapshot save uses a member that has a quorum, unless it may be stale", async () => {
@@ -172,11 +178,10 @@ test("snapshot save does not blame the quorum for a lack of access", async () =>
 });
 
 test("--endpoints is suggested only if the default endpoint has refused", () => {
-  const refused = "connection refused (ECONNREFUSED)";
   const atDefault = new Map([["127.0.0.1:2379", refused]]);
 
   assert.match(endpointsHint(atDefault, {}) ?? "", /in --endpoints\.$/);
   assert.equal(endpointsHint(atDefault, { ETCDCTL_ENDPOINTS: "127.0.0.1:2379" }), undefined);
   assert.equal(endpointsHint(new Map([["host1:2379", refused]]), {}), undefined);
-  assert.equal(endpointsHint(new Map([["127.0.0.1:2379", "requires TLS"]]), {}), undefined);
+  assert.equal(endpointsHint(new Map([["127.0.0.1:2379", untrusted]]), {}), undefined);
 });
