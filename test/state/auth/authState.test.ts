@@ -336,3 +336,15 @@ test("a grant to a role in use does not sort its keys again", (t) => {
   }
   assert.equal(sorts.mock.callCount(), 0);
 });
+
+test("the row of a role is encoded once for all grants before a batch", () => {
+  const state = new AuthState();
+  const keys: string[] = [];
+  const stage: StageAuthRow = (_, key) => void keys.push(`${key}`);
+  state.apply(roleAdd("app"), stage);
+  for (const key of ["a", "b", "c"]) state.apply(roleGrant("app", permission(0, key)), stage);
+
+  state.stageRoles(stage);
+  state.stageRoles(stage);
+  assert.equal(keys.filter((key) => key === "rapp").length, 1);
+});
