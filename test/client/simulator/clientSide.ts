@@ -1,5 +1,6 @@
 // The transport of a simulated connection, with what each platform can tell about its progress.
 import { emptyBytes } from "../../../src/base/bytes.ts";
+import { StatusCode } from "../../../src/base/errors.ts";
 import {
   type CallHead,
   type ReturnedRequest,
@@ -21,6 +22,8 @@ interface Attempt {
   readonly platform: Platform;
   readonly timeoutMs: number;
 }
+
+const draining = { code: StatusCode.unavailable, message: "the connection is draining" };
 
 /** No stream has this ID, so the client ignores its messages. */
 const unusedId = 2 ** 30;
@@ -104,7 +107,17 @@ export class ClientSide implements Transport {
     for (const { id } of streams) this.cancel(id);
 
     if (this.isGrpc) this.#send((member) => member.onDrainAcknowledged());
-    this.#listener.onGoAway([...unprocessed, ...streams]);
+    this.#giveBack([...unprocessed, ...streams]);
+  }
+
+  #giveBack(requests: readonly ReturnedRequest[]): void {
+    // In a comparison with 0.17.0, the requests fail as with the gRPC transport of that release.
+    const takesRequestsBack = Reflect.has(this.#listener, "hasAcceptedRequest");
+    if (takesRequestsBack || !this.isGrpc) {
+      this.#listener.onGoAway(requests);
+    } else {
+      for (const { id } of requests) this.#listener.onFailure(id, draining);
+    }
   }
 
   /** A browser learns how much it has received only from the size of its batches. */
@@ -148,7 +161,7 @@ export class ClientSide implements Transport {
 
   /** @returns false if the connection is draining, and returns the request. */
   #begin(request: ReturnedRequest): boolean {
-    if (this.callsMax === 0) this.#time.after(0, () => this.#listener.onGoAway([request]));
+    if (this.callsMax === 0) this.#time.after(0, () => this.#giveBack([request]));
     else if (this.isGrpc) this.#requests.push(request);
     return this.callsMax > 0;
   }
