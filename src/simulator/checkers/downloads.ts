@@ -21,16 +21,16 @@ export function checkDownload(bytes: Buffer, history: History, revisionMin: numb
     const isKeys = bucket.toString() === "key";
     for (const { key, value } of rows) {
       if (isKeys && value.length === 0) {
-        marks.push(key.readUInt32BE(4));
+        marks.push(readRevision(key));
       } else if (isKeys) {
-        last = key.readUInt32BE(4);
+        last = readRevision(key);
         const row = decodeRow(value);
         const change = history.changesOf(last)[key.readUInt32BE(13)];
         const isEqual = change?.key === row.key && (change.state?.value ?? "") === row.state.value;
         check(isEqual, name, () => `a download has a wrong row for ${row.key} at ${last}`);
         found.add(`${last} ${row.key}`);
       } else if (key.toString() === "scheduledCompactRev") {
-        compacted = value.readUInt32BE(4);
+        compacted = readRevision(value);
       }
     }
   }
@@ -50,3 +50,5 @@ export function checkDownload(bytes: Buffer, history: History, revisionMin: numb
     for (const { key } of history.changesOf(revision)) expect(revision, key);
   }
 }
+
+const readRevision = (bytes: Buffer): number => Number(bytes.readBigUInt64BE(0));
