@@ -170,6 +170,11 @@ const leases: readonly Mutant[] = [
     file: "src/member/leases/leaseReclaimer.ts",
     find: `.filter((id) => !awaited.has(id))`,
     replace: ``,
+    focus: {
+      faultsUs: 8_000_000,
+      load: { leaseClients: 4 },
+      features: { quotaBytes: 20_000, historyMs: 1_000 },
+    },
   },
   {
     name: "an expiring lease can be renewed",
