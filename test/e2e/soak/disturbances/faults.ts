@@ -5,11 +5,12 @@ import { Unavailable } from "../../../../bench/conditions/unavailable.ts";
 import { callMethod, callOnce, paths, range } from "../../../../bench/load/requests.ts";
 import { errorMessage } from "../../../../src/base/builtins.ts";
 import { CallError, op } from "../../../../src/quorlet.ts";
+import { mebibyte } from "../memoryLimit.ts";
+import { leaveFree } from "../ownDisk.ts";
 import type { Disturbance } from "../trial.ts";
 import { fillData, grant, overload, putOf, retryable, succeedsUnless, write } from "./calls.ts";
 import {
   clientProxies,
-  fillDisk,
   proxiedClients,
   proxiedPeers,
   separateArbiterDisk,
@@ -171,6 +172,30 @@ export const faults: readonly Disturbance[] = [
     },
   },
   {
+    name: "arbiter-disk-reserve",
+    summary: "The arbiter's disk is at its reserve, which must not stop the writes.",
+    layout: separateArbiterDisk,
+    isLastOnCluster: true,
+    async run(trial) {
+      const caller = await trial.grpc("batch");
+      const [, , arbiter] = trial.cluster.members;
+      // On a small disk, the reserve is half of the store's size plus the free space.
+      for (let i = 0; i < 40; i++) await write(caller, paths.put, putOf(`/batch/${i}`, 1_000_000));
+      await trial.until(
+        "the arbiter has not stored the keys",
+        async () => (await arbiter.metric("etcd_mvcc_db_total_size_in_bytes")) >= 40_000_000,
+      );
+      // The space that the log returns is taken too.
+      trial.repeat(500, async () => leaveFree(arbiter.dataDir, 20 * mebibyte));
+      Object.assign(trial.truth, {
+        // doctor checks an arbiter's disk only if it is given its address.
+        doctorUrl: `${trial.leader.url},${arbiter.url}`,
+        finding: /Problem: arbiter has reached the reserve/,
+      });
+      await trial.check();
+    },
+  },
+  {
     name: "full-arbiter-disk",
     summary: "The arbiter's disk is full, and it has missed 12 MB of writes.",
     layout: separateArbiterDisk,
@@ -179,7 +204,7 @@ export const faults: readonly Disturbance[] = [
       const caller = await trial.grpc("batch");
       const [leader, , arbiter] = trial.cluster.members;
       const put = (): Promise<void> => write(caller, paths.put, putOf("/batch/large", 1_000_000));
-      fillDisk(arbiter);
+      leaveFree(arbiter.dataDir, 0);
       // The log has preallocated some space.
       await trial.until(
         "the arbiter has not noticed its full disk",

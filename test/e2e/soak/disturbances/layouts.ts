@@ -1,13 +1,12 @@
 // The variants of the cluster, and the faults that they make possible.
-import { execFileSync, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, statfsSync } from "node:fs";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { Unavailable } from "../../../../bench/conditions/unavailable.ts";
 import { buildSlowDisk, SlowDisks } from "../../../../bench/failover/slowDisk.ts";
 import { freePorts } from "../../../../bench/harness/ports.ts";
 import { DelayProxy, Link } from "../../../../bench/harness/proxy.ts";
 import type { MemberHost } from "../memberHost.ts";
+import { mountDisk } from "../ownDisk.ts";
 import type { Layout } from "../productionCluster.ts";
 import type { Trial } from "../trial.ts";
 
@@ -74,26 +73,9 @@ export function slowPeerLinks(trial: Trial, delayMs: number, bytesPerSec = Infin
 export const separateArbiterDisk: Layout = {
   arbiterBytes: 2 ** 30,
   prepare({ members: [, , { dataDir }], cleanup }) {
-    mkdirSync(dataDir);
-    if (
-      spawnSync("mount", ["-t", "tmpfs", "-o", "size=300m,mode=700", "none", dataDir]).status !== 0
-    ) {
-      throw new Unavailable("mounting a file system requires root");
-    }
-    const unmount = (): void => void spawnSync("umount", ["--lazy", dataDir]);
-    process.prependListener("exit", unmount);
-    cleanup.defer(() => {
-      process.off("exit", unmount);
-      unmount();
-    });
+    mountDisk(dataDir, ["-t", "tmpfs", "-o", "size=300m", "none"], cleanup);
   },
 };
-
-/** Shrinks the member's file system to what it holds. */
-export function fillDisk({ dataDir }: MemberHost): void {
-  const { blocks, bfree, bsize } = statfsSync(dataDir);
-  execFileSync("mount", ["-o", `remount,size=${(blocks - bfree) * bsize}`, dataDir]);
-}
 
 /** What the proxies of `proxiedClients` do with connections that are not for gRPC. */
 export const clientProxies = {
