@@ -1,5 +1,5 @@
-// The soak tests real processes: in a long run under a mixed workload, or in a table that checks
-// ordinary clients beside each disturbance.
+// The soak tests real processes: in a long run under a mixed workload, in a table that checks
+// ordinary clients beside each disturbance, or with a moved clock.
 import { randomInt } from "node:crypto";
 import { parseArgs } from "node:util";
 import { handleInterrupts } from "../../../bench/interrupt.ts";
@@ -9,9 +9,11 @@ import { disturbances } from "./disturbances/all.ts";
 import { runEndurance } from "./endurance.ts";
 import { type BudgetName, budgets } from "./memoryLimit.ts";
 import { runTable } from "./table.ts";
+import { runUntended } from "./untended.ts";
 
 const usage = `Usage: npm run soak -- [--minutes 30] [--seed N]
        npm run soak -- --table [--rows NAME,...] [--memory 256MiB,4GiB]
+       npm run soak -- --untended [--gigabytes 20]
 
 ${twoColumns([
   ["--minutes N", "duration of the long run"],
@@ -21,9 +23,20 @@ ${twoColumns([
   ["--memory LIST", "the memory of each member (default: both)"],
   ["--deadline N", "seconds for each operation of an ordinary client (default: 15)"],
   ["--verbose", "print the log of each process after a row that fails"],
+  ["--untended", "rewrite keys in a cluster of init with 256 MiB and 1 GiB disks; requires root"],
+  ["--gigabytes N", "the amount to write (default: 20)"],
 ])}
+--untended moves the clocks of all processes, which requires Linux and a C compiler.
+
 Rows:
 ${twoColumns(disturbances.map(({ name, summary }) => [name, summary]))}`;
+
+/** The flags of each mode other than the long run. */
+const modeFlags = {
+  table: ["rows", "memory", "deadline", "verbose"],
+  untended: ["gigabytes"],
+} as const;
+const longRunFlags = ["minutes", "seed"] as const;
 
 function positive(flag: string, text: string): number {
   if (Number(text) > 0) return Number(text);
@@ -52,27 +65,36 @@ function parse(): () => Promise<boolean> {
       memory: { type: "string" },
       deadline: { type: "string" },
       verbose: { type: "boolean" },
+      untended: { type: "boolean" },
+      gigabytes: { type: "string" },
       help: { type: "boolean" },
     },
   });
-  const { table, help, minutes, seed: seedText, ...ofTable } = values;
-  if (help) {
+  if (values.help) {
     console.log(usage);
     process.exit();
   }
-  if (!table) {
-    const [stray] = Object.keys(ofTable);
-    if (stray !== undefined) throw new Error(`--${stray} requires --table`);
-    const durationMs = positive("minutes", minutes ?? "30") * 60_000;
-    const seed = Number(seedText ?? randomInt(2 ** 31));
+
+  const mode = (Object.keys(modeFlags) as (keyof typeof modeFlags)[]).find((name) => values[name]);
+  const allowed: readonly string[] = mode ? [mode, ...modeFlags[mode]] : longRunFlags;
+  const stray = Object.keys(values).find((flag) => !allowed.includes(flag));
+  if (stray !== undefined) {
+    throw new Error(`--${stray} cannot be used with ${mode ? `--${mode}` : "the long run"}`);
+  }
+
+  if (mode === undefined) {
+    const durationMs = positive("minutes", values.minutes ?? "30") * 60_000;
+    const seed = Number(values.seed ?? randomInt(2 ** 31));
     if (!Number.isSafeInteger(seed)) {
-      throw new Error(`--seed must be an integer; received "${seedText}"`);
+      throw new Error(`--seed must be an integer; received "${values.seed}"`);
     }
     return () => runEndurance(durationMs, seed).then(() => true);
   }
-  if ((minutes ?? seedText) !== undefined) {
-    throw new Error("--minutes and --seed cannot be used with --table");
+  if (mode === "untended") {
+    const bytes = 1e9 * positive("gigabytes", values.gigabytes ?? "20");
+    return () => runUntended(bytes);
   }
+
   const names = selected(
     "rows",
     values.rows,
