@@ -163,7 +163,7 @@ export const commandDetails: Readonly<Record<string, readonly Detail[]>> = {
     "--only-revision is the mod_revision of the unwanted write, and --to-revision is one less than that of the first. To list the writes since revision M, run: quorlet watch --prefix app/ --rev M -w json",
     "A key that has a lease, or had one at that revision, is skipped, because it can belong to a lock, an election or a service registration. Before you pass --include-leased, stop the programs that use such keys. A key whose lease has expired is restored without a lease, and never expires.",
     "A revert is not atomic. If another client writes a key meanwhile, that key is kept and the exit code is 1. Run the command again to restore such keys or to resume after an interruption; replace an age with the printed revision.",
-    "All changes are read before the first write, and held in memory with 32 more bytes each. If they exceed 1 GiB or a third of the memory, nothing is written: revert smaller prefixes.",
+    "All changes are read before the first write, and held in memory with 32 more bytes each. If they exceed 1 GiB or half of the memory beyond 112 MiB, nothing is written: revert smaller prefixes.",
   ],
   "snapshot save": [
     "The snapshot has every write that was acknowledged before the command began. That needs a member with a quorum, and the command fails if no endpoint has one. --allow-stale omits this check for a single endpoint, and so does the name etcdctl.",

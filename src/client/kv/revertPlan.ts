@@ -16,6 +16,9 @@ const txnOverheadBytes = 300;
 /** The overhead of a step in a plan. */
 const heldOverheadBytes = 32;
 const heldBytesMax = 1 << 30;
+const heldBytesMin = 4 << 20;
+/** Node.js and the responses need about this much. */
+const reservedBytes = 112 << 20;
 /** The fields have a fixed order, so they need no numbers. */
 const anyTag = 8;
 
@@ -39,7 +42,7 @@ interface Part {
   readonly outdated: Uint8Array;
 }
 
-/** Leaves memory for the program, for responses, and for what `onChange` keeps. */
+/** Leaves half of the remaining memory for garbage, and for what `onChange` keeps. */
 export function computeHeldBytesMax(): number {
   const { process } = globalThis;
   const limits = [
@@ -47,7 +50,8 @@ export function computeHeldBytesMax(): number {
     attempt(() => process.getBuiltinModule("node:os").totalmem()),
   ];
   const memoryBytes = Math.min(...limits.map((limit) => limit || Number.POSITIVE_INFINITY));
-  return Math.min(heldBytesMax, Math.floor(memoryBytes / 3));
+  const usableBytes = Math.floor((memoryBytes - reservedBytes) / 2);
+  return Math.max(heldBytesMin, Math.min(heldBytesMax, usableBytes));
 }
 
 export const estimateHeldBytes = (key: Uint8Array, value = emptyBytes): number =>
