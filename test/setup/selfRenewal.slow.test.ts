@@ -7,14 +7,17 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import fs from "node:fs/promises";
 import { join } from "node:path";
 import { after, test } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import { promisify } from "node:util";
 import { build } from "esbuild";
 import { freePorts } from "../../bench/harness/ports.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
+import type { SocketChannel } from "../../src/client/connection/socketChannel.ts";
 import { connectFromDirectory } from "../../src/client.ts";
 import { hostsFor, serialOf } from "../../src/server/enrollment/clientCertificate.ts";
 import { issueCertificate } from "../../src/server/tls/issue.ts";
 import { CredentialFiles } from "../../src/setup/credentialFiles.ts";
+import { DirectoryKeeper } from "../../src/setup/credentials/keeper.ts";
 import { LocalMember } from "../../src/setup/localMember.ts";
 import { projectRoot } from "../support/paths.ts";
 import { ready, SetupHost, succeeds } from "../support/servers/setupHost.ts";
@@ -127,6 +130,29 @@ test("a renewal that fails causes a warning, and no call fails", async (t) => {
   assert.equal(warning.code, "QUORLET_RENEWAL_FAILED");
   assert.match(warning.message, /expires at \d{4}-.*must be writable for a renewal: EROFS/);
   await client.put("key", "value");
+});
+
+test("a check that has lost its connection is repeated on the next one", async (t) => {
+  const files = await issue(0);
+  const request = t.mock.fn(() => Promise.reject(new Error("the connection was closed")));
+  const listeners = new Set<() => void>();
+  const channel = {
+    // A closed channel gets no timer, so only a connection can start a check.
+    closed: true,
+    preferredConnection: { wasOpen: true, hasReachedMember: true, probes: { request } },
+    listen: () => {},
+    onConnection(listener: () => void) {
+      listeners.add(listener);
+      return () => listeners.delete(listener);
+    },
+  };
+  new DirectoryKeeper(files.path, channel as unknown as SocketChannel, {}).start();
+
+  for (const count of [1, 2]) {
+    for (const listener of listeners) listener();
+    await setImmediate();
+    assert.equal(request.mock.callCount(), count);
+  }
 });
 
 test("a client renews its certificate after a rotation of the CAs", async () => {

@@ -49,12 +49,12 @@ export class DirectoryKeeper {
     this.#options = options;
   }
 
-  /** Runs until the channel is closed. A short script gets a check at its first connection. */
+  /**
+   * Runs until the channel is closed. A short script ends before the first timer. After a
+   * suspension, the timer fires while the connections are dead. So each new one starts a check.
+   */
   start(): void {
-    const stopListening = this.#channel.onConnection(() => {
-      stopListening();
-      void this.#check();
-    });
+    this.#channel.onConnection(() => void this.#check());
     this.#channel.listen({ onClose: () => this.#timer?.stop(), onTimePassed: async () => {} });
     this.#schedule();
   }
@@ -99,11 +99,14 @@ export class DirectoryKeeper {
     );
     if (!isDue || realTime.nowMs() < (this.#failure?.retryAtMs ?? 0)) return;
 
+    let pauseMsMax = 0;
     try {
       await authorities;
+      // A lost connection must not delay the renewal on the next one.
+      pauseMsMax = retryMsMax;
       if (connection) await this.#renew(certificate, keyAddress(connection.key));
     } catch (error) {
-      this.#onFailure(certificate, error);
+      this.#onFailure(certificate, error, pauseMsMax);
     }
   }
 
@@ -137,14 +140,14 @@ export class DirectoryKeeper {
     }
   }
 
-  #onFailure(certificate: X509Certificate, error: unknown): void {
+  #onFailure(certificate: X509Certificate, error: unknown, pauseMsMax: number): void {
     const { lifetimeMs } = parseClientTerms(certificate);
     const nowMs = realTime.nowMs();
     const sinceMs = this.#failure?.sinceMs ?? nowMs;
     const failingMs = nowMs - sinceMs;
     this.#failure = {
       sinceMs,
-      retryAtMs: nowMs + Math.min(failingMs, lifetimeMs / 60, retryMsMax),
+      retryAtMs: nowMs + Math.min(failingMs, lifetimeMs / 60, pauseMsMax),
     };
 
     // Until then, a daemon with more rights than this program may still renew the certificate.
