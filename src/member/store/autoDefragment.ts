@@ -65,7 +65,8 @@ export class AutoDefragment {
     if (ports.clock.nowMs() < this.#notBeforeMs) return;
     if (isSparse && !this.#isRunning) {
       const { allocatedBytes: size, inUseBytes: used } = disk.size;
-      this.#start(logTexts.freeSpaceDefragmentation, { used, size });
+      const isOptional = !disk.isReached;
+      this.#start(logTexts.freeSpaceDefragmentation, { used, size }, { isOptional });
     }
 
     const { quotaBytes } = effective;
@@ -93,7 +94,7 @@ export class AutoDefragment {
     return this.#limits.bytes;
   }
 
-  #start(message: string, fields: LogFields): void {
+  #start(message: string, fields: LogFields, { isOptional = false } = {}): void {
     const { state, ports } = this.#context;
     const { store } = state.current;
     const { compactedRows } = store.counters;
@@ -112,7 +113,7 @@ export class AutoDefragment {
         this.#notBeforeMs = ports.clock.nowMs() + retryMs;
       },
     };
-    this.#parts.defragment.add(completion, { isAutomatic: true });
+    this.#parts.defragment.add(completion, { isAutomatic: true, isOptional });
     ports.requestTurn();
   }
 }

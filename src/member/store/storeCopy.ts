@@ -45,6 +45,8 @@ export interface StoreCopyParts {
   readonly locks: StoreLocks;
   /** The disk space that the copy may still take. Default: no limit. */
   readonly usableBytes?: () => number;
+  /** Whether readers may be interrupted after `heldMsMax`. If not, the copy fails. Default: true. */
+  readonly mayInterrupt?: () => boolean;
   /** Overrides the constant of the same name. */
   readonly changedKeysMax?: number | undefined;
   /** Called when the replacement has failed, so that the member has no store. */
@@ -191,6 +193,9 @@ export class StoreCopy {
     let steps = 0;
     for (;;) {
       if (this.#canFinish) {
+        if (locks.isPinned() && this.#parts.mayInterrupt?.() === false) {
+          return new Error("a snapshot of the store is still being read");
+        }
         steps++;
         const isLast = this.#changed.size <= copyRowsMax || steps > catchUpStepsMax;
         if (isLast || this.#isFull) return undefined;

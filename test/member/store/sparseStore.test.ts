@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { logTexts } from "../../../src/member/logTexts.ts";
-import { compact } from "../support.ts";
+import { heldMsMax } from "../../../src/member/store/storeCopy.ts";
+import { compact, put } from "../support.ts";
 import { disksOf, hourTicks, kib, SizedCluster } from "./sizedDisks.ts";
 
 const startTimes = (sized: SizedCluster): readonly number[] =>
@@ -55,4 +56,31 @@ test("on a nearly full disk, a member returns free space at once", () => {
   sized.cluster.tick(20);
   assert.equal(startTimes(sized).length, 1);
   assert.ok(sized.freeBytes(sized.leader.id) > 280 * kib);
+});
+
+test("returning free space does not interrupt a slow download, and is repeated after it", () => {
+  const sized = new SizedCluster(disksOf(90_000));
+  const { cluster, leader } = sized;
+  // A small store would be read completely before the download pauses.
+  for (let i = 0; i < 6; i++) sized.finish(put(leader, `live${i}`, Buffer.alloc(500 * kib)));
+  for (let i = 0; i < 8; i++) sized.finish(put(leader, "key", Buffer.alloc(500 * kib)));
+  writeAndCompact(sized, 1);
+  const download = leader.service.downloads.open({
+    onBegin: () => {},
+    onBytes: () => false,
+    onEnd: () => assert.fail("the download has ended"),
+    onRejected: assert.fail,
+  });
+  const passMinute = (): void => {
+    cluster.pass(60_000);
+    cluster.tick(5);
+  };
+
+  for (let passedMs = 0; passedMs < 1.5 * heldMsMax; passedMs += 60_000) passMinute();
+  assert.equal(startTimes(sized).length, 1);
+  assert.equal(leader.internals.numbers().openDownloads, 1);
+
+  download.cancel();
+  for (let minute = 0; minute < 10; minute++) passMinute();
+  assert.ok(sized.freeBytes(leader.id) > 86_000 * kib);
 });
