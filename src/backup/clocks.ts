@@ -1,7 +1,8 @@
 // The clocks, pauses and randomness of a backup process, and what identifies it on its host.
-import { readFileSync, readlinkSync } from "node:fs";
+import { readlinkSync } from "node:fs";
 import { hostname } from "node:os";
 import { attempt } from "../base/attempt.ts";
+import { readBootId } from "../base/system.ts";
 import { pause } from "../client/connection/retry.ts";
 import { processExists } from "../storage/directory/dataDirLock.ts";
 
@@ -26,8 +27,8 @@ export interface Runtime extends Clocks {
 }
 
 function linuxScope(): string {
-  const bootId = readFileSync("/proc/sys/kernel/random/boot_id", "latin1").trim();
-  return `${bootId} ${readlinkSync("/proc/self/ns/pid")}`;
+  const bootId = readBootId();
+  return bootId === undefined ? "" : `${bootId} ${readlinkSync("/proc/self/ns/pid")}`;
 }
 
 export const systemRuntime = (): Runtime => ({

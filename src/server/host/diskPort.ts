@@ -3,6 +3,7 @@
 import { statSync } from "node:fs";
 import { hostname } from "node:os";
 import { crc32c } from "../../base/crc.ts";
+import { readBootId } from "../../base/system.ts";
 import type { DiskPort, FreeSpace } from "../../member/ports.ts";
 import { measureFileSystem } from "../../storage/fileSystemSpace.ts";
 
@@ -12,9 +13,10 @@ interface Folders {
 }
 
 export function createDiskPort(folders: Folders, isEnding: () => boolean): DiskPort {
+  // Host names differ between the containers of one host, and can be equal on cloned hosts.
+  const host = readBootId() ?? hostname();
   return {
-    // Containers have their own host names, so each of them keeps only its own reserve.
-    id: crc32c(Buffer.from(`${hostname()} ${statSync(folders.store).dev}`)),
+    id: crc32c(Buffer.from(`${host} ${statSync(folders.store).dev}`)),
     measure: (done) => {
       const report = (free: FreeSpace): void => {
         if (!isEnding()) done(free);
