@@ -1,5 +1,7 @@
 // The LogDisk port: the few file operations that the log needs. diskFs.ts runs them on real files.
 
+import type { Log } from "../../base/ports.ts";
+
 export interface LogDisk {
   /**
    * If true, `create`, `remove`, `write` and `syncNow` return immediately and take effect in order,
@@ -7,6 +9,8 @@ export interface LogDisk {
    * Only `sync` then reports durability and errors, and it waits for every outstanding `syncNow`.
    */
   readonly isBackground?: boolean;
+  /** Makes `isBackground` true for good. */
+  runInBackground?(log: Log): void;
   /** Names of the files that `create` made and `remove` has not removed, in any order. */
   list(): readonly string[];
   /** @throws {Error} if the file cannot be read. */

@@ -21,6 +21,8 @@ import { type SyncChoice, SyncMode } from "./syncMode.ts";
 export const firstSegmentBytes = 4 * 1024 * 1024;
 /** Saves that may wait for a sync on the pool; one more blocks until the disk has caught up. */
 export const syncWaitersMax = 1024;
+/** After so many syncs of this duration in a row, no operation may block the thread any more. */
+const lastingSlowness = { syncs: 3, syncMs: 250 };
 
 /** etcd's threshold for a warning. */
 const slowSyncMs = 1_000;
@@ -61,6 +63,7 @@ type Done = (error?: Error) => void;
 export class LogFile {
   readonly #options: LogFileOptions;
   readonly #mode: SyncMode;
+  #slowSyncsInRow = 0;
   readonly #fill: FillPolicy;
 
   /** The segments in ascending order; the last one is active. */
@@ -219,7 +222,11 @@ export class LogFile {
   sync(done: Done): boolean {
     if (this.#fault) return this.#reject(done);
 
-    const mayBlock = this.#options.disk.isBackground !== true;
+    // A change of segments would otherwise delay reads and renewals by several such syncs.
+    const { disk, log } = this.#options;
+    if (this.#slowSyncsInRow >= lastingSlowness.syncs) disk.runInBackground?.(log);
+
+    const mayBlock = disk.isBackground !== true;
     if (this.#isSyncing) {
       this.#wait(done);
       if (mayBlock && this.#waiters.length >= syncWaitersMax) this.syncNow();
@@ -319,8 +326,10 @@ export class LogFile {
 
   #observeSync(startMs: number): void {
     const { clock, counters } = this.#options;
-    if (counters === undefined) return;
     const tookMs = clock.nowMs() - startMs;
+    this.#slowSyncsInRow = tookMs >= lastingSlowness.syncMs ? this.#slowSyncsInRow + 1 : 0;
+    if (counters === undefined) return;
+
     counters.syncSec.observe(tookMs / 1000);
     if (tookMs > slowSyncMs) this.#logSlowSync(tookMs);
   }

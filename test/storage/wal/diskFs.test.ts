@@ -215,6 +215,28 @@ test("a spare file without zeros keeps its space when another file fills the dis
   assert.deepEqual(spares(path.join(mount, "log")), []);
 });
 
+test("a log moves to the background on a slow disk, but not after single stalls", async () => {
+  const disk = new FsLogDisk(freshPath());
+  let nowMs = 0;
+  let stepMs = 0;
+  const clock = { nowMs: () => (nowMs += stepMs) };
+  const log = openRaftLog(options(disk, { clock }));
+  const saveWithSyncs = async (durationsMs: readonly number[]): Promise<void> => {
+    for (const durationMs of durationsMs) {
+      stepMs = durationMs;
+      await save(log, log.lastIndex() + 1, log.lastIndex() + 2, 10);
+    }
+  };
+
+  await saveWithSyncs([1_000, 1_000, 0, 1_000, 0]);
+  assert.equal(disk.isBackground, false);
+
+  await saveWithSyncs([1_000, 1_000, 1_000, 0]);
+  assert.equal(disk.isBackground, true);
+  log.close();
+  await disk.settled();
+});
+
 function backgroundLog(directory: string): { disk: FsLogDisk; log: DiskRaftLog } {
   const disk = new FsLogDisk(directory);
   const log = openRaftLog(options(disk, { segmentBytesMax: 65_536, recentBytesMax: 0 }));
