@@ -3,6 +3,8 @@
 
 import { type ChildProcess, spawn } from "node:child_process";
 
+export const witnessedSignals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
+
 /** A terminal and timeout signal the process group, and systemd signals all processes. */
 export type Recipients = "self" | "group" | "all";
 
@@ -31,14 +33,12 @@ export class SignalWitnesses implements Disposable {
 }
 
 class Witness {
-  readonly #child: ChildProcess;
-  readonly #exited = Promise.withResolvers<NodeJS.Signals | null>();
+  readonly #wasSignalled = Promise.withResolvers<boolean>();
+  #child: ChildProcess;
+  #isEnding = false;
 
   constructor({ detached }: { readonly detached: boolean }) {
-    // It ends with its input, also if this process is killed.
-    this.#child = spawn("cat", { detached, stdio: ["pipe", "ignore", "ignore"] });
-    this.#child.on("error", () => this.#exited.resolve(null));
-    this.#child.on("exit", (_code, signal) => this.#exited.resolve(signal));
+    this.#child = this.#start(detached);
   }
 
   get pid(): number | undefined {
@@ -48,10 +48,24 @@ class Witness {
   /** On a busy host, the signal may still be pending, but it precedes the end of the input. */
   async wasSignalled(): Promise<boolean> {
     this.end();
-    return (await this.#exited.promise) !== null;
+    return await this.#wasSignalled.promise;
   }
 
   end(): void {
+    this.#isEnding = true;
     this.#child.stdin?.destroy();
+  }
+
+  #start(detached: boolean): ChildProcess {
+    // It ends with its input, also if this process is killed.
+    const child = spawn("cat", { detached, stdio: ["pipe", "ignore", "ignore"] });
+    child.on("error", () => this.#wasSignalled.resolve(false));
+    child.on("exit", (_code, signal) => {
+      const isWitnessed = witnessedSignals.some((one) => one === signal);
+      // This process outlives other signals, such as the SIGUSR1 that rotates a program's logs.
+      if (signal !== null && !isWitnessed && !this.#isEnding) this.#child = this.#start(detached);
+      else this.#wasSignalled.resolve(isWitnessed);
+    });
+    return child;
   }
 }

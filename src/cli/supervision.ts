@@ -10,10 +10,9 @@ import { toLatin1 } from "../base/bytes.ts";
 import { ignoresHangup } from "./hangup.ts";
 import { findProcess, type ListedProcess, listProcesses, readVariables } from "./processList.ts";
 import { sendSignal, terminateTree } from "./processTree.ts";
-import { type Recipients, SignalWitnesses } from "./signalWitnesses.ts";
+import { type Recipients, SignalWitnesses, witnessedSignals } from "./signalWitnesses.ts";
 
-const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
-type StopSignal = (typeof signals)[number];
+type StopSignal = (typeof witnessedSignals)[number];
 
 /** A sender that signals one process after another has finished within this time. */
 const senderMsMax = 250;
@@ -62,18 +61,19 @@ export class Supervision {
       toLatin1(stringToBytes(`${name}=${value}`)),
     );
     this.#childStart = findProcess(child.pid ?? 0)?.start ?? Number.POSITIVE_INFINITY;
-    for (const signal of signals) process.on(signal, this.#onSignal);
+    for (const signal of witnessedSignals) process.on(signal, this.#onSignal);
   }
 
   /** Call it when the child has exited. After a signal, it waits for the other processes. */
   async finish(): Promise<void> {
     // The child's exit can be reported before the signal that has caused it.
     await afterTurn();
-    if (signals.some((signal) => signal === this.#child.signalCode)) await sleep(senderMsMax);
+    const { signalCode } = this.#child;
+    if (witnessedSignals.some((signal) => signal === signalCode)) await sleep(senderMsMax);
     await this.#decision;
     if (this.#handled.size > 0) await this.#waitForRemaining();
 
-    for (const signal of signals) process.off(signal, this.#onSignal);
+    for (const signal of witnessedSignals) process.off(signal, this.#onSignal);
     await this.#decision;
     this.#witnesses[Symbol.dispose]();
   }

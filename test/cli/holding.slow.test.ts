@@ -35,6 +35,7 @@ writeFileSync(
       if (received.push(signal) === 1) setTimeout(report, 1_000);
     });
   }
+  process.on("SIGUSR1", () => {});
   setTimeout(() => process.exit(), 60_000);
   console.log("ready");`,
 );
@@ -47,6 +48,10 @@ const senders = {
   "lock and then the group": (pid: number, signal: string) => {
     process.kill(pid, signal);
     process.kill(-pid, signal);
+  },
+  "lock alone, after SIGUSR1 to the group": (pid: number, signal: string) => {
+    process.kill(-pid, "SIGUSR1");
+    process.kill(pid, signal);
   },
   "every process": (pid: number, signal: string) => {
     const all = listProcesses();
@@ -70,6 +75,7 @@ const stops: readonly Stop[] = [
   { what: "a job", script: `exec ${runJob}`, to: "lock alone", signal: "SIGINT" },
   { what: "a job", script: `exec ${runJob}`, to: "lock alone", signal: "SIGHUP" },
   { what: "a job", script: `exec ${runJob}`, to: "lock and then the group" },
+  { what: "a job", script: `exec ${runJob}`, to: "lock alone, after SIGUSR1 to the group" },
   { what: "a job in its own session", script: `exec setsid ${runJob}`, to: "the group" },
   { what: "a job in its own session", script: `exec setsid ${runJob}`, to: "every process" },
   { what: "a job behind a shell", script: `${runJob}; :`, to: "the group" },
