@@ -1,5 +1,6 @@
 // Reads the keys of a snapshot of Quorlet or etcd without restoring it.
 import { openSync, statSync } from "node:fs";
+import { setImmediate as afterTurn } from "node:timers/promises";
 import { attempt } from "../base/attempt.ts";
 import { emptyBytes } from "../base/bytes.ts";
 import { decodeKeyValue } from "../protocol/proto/keyValue.ts";
@@ -13,6 +14,8 @@ import { RowPlaces } from "./rowPlaces.ts";
 import { SnapshotFile, SnapshotFileError } from "./snapshotFile.ts";
 
 const headBytes = 512;
+/** A command that has a listener for signals can be stopped only between turns. */
+export const rowsPerTurn = 256;
 
 export interface SnapshotChange {
   /** The key-value. For a deletion, only its key is set. */
@@ -98,9 +101,13 @@ export class SnapshotKeys {
    *
    * @returns the key-values, sorted by key.
    */
-  current(prefix: Uint8Array = emptyBytes): Iterable<KeyValue> {
+  async current(prefix: Uint8Array = emptyBytes): Promise<Iterable<KeyValue>> {
     const places = new RowPlaces();
+    let rowCount = 0;
     for (const { value: row, isDeletion } of this.#rows()) {
+      rowCount++;
+      if (rowCount % rowsPerTurn === 0) await afterTurn();
+
       const { key } = decode(row);
       if (!prefix.every((byte, index) => key[index] === byte)) continue;
       const at = (this.#offsets.get(row.buffer) ?? 0) + row.byteOffset;

@@ -51,7 +51,9 @@ export async function startSeeded(
       return openNext([...seeds, { path, file }]);
     };
     if (format === undefined && isSnapshot(path)) {
-      return await withSnapshot(path, print, (snapshot) => add(buildKeyFile(snapshot.current())));
+      return await withSnapshot(path, print, async (snapshot) =>
+        add(buildKeyFile(await snapshot.current())),
+      );
     }
     return await add(await readKeyFile(path, { format, skipLeased: true }));
   }

@@ -14,6 +14,7 @@ import { readKeyFile } from "../../../src/admin/import/keyFile.ts";
 import { utf8Text } from "../../../src/base/bytes.ts";
 import { enableTestUsers } from "../../../src/cluster/testing/users.ts";
 import { Cluster } from "../../../src/quorlet.ts";
+import { rowsPerTurn, SnapshotKeys } from "../../../src/restore/snapshotKeys.ts";
 import { serverEntry } from "../../support/paths.ts";
 import { ownCtl } from "../testEnvironment.ts";
 
@@ -147,6 +148,21 @@ test("an export that a signal ends is refused", async () => {
 
   assert.equal(signal, "SIGTERM");
   await assert.rejects(read(await output), /the export has failed/);
+});
+
+test("a signal can be handled while the keys of a snapshot are collected", async () => {
+  await Promise.all(Array.from({ length: rowsPerTurn }, () => client.put("rewritten", "")));
+  const path = join(tempDir(), "snapshot.db");
+  await quorlet(`snapshot save ${path}`);
+  await using snapshot = await SnapshotKeys.open(path);
+
+  let hasEventLoopRun = false;
+  setImmediate(() => {
+    hasEventLoopRun = true;
+  });
+  await snapshot.current();
+
+  assert.ok(hasEventLoopRun);
 });
 
 test("an error in a later batch is reported with its line", async () => {
