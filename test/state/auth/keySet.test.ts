@@ -72,3 +72,12 @@ test("a union of sets covers the same keys as one set of all their permissions",
     }
   }
 });
+
+test("an extended set equals a new one, also with the reversed ranges that etcd 3.4 allows", () => {
+  const spans = [span("a", "c"), span("m", "b"), span("n", "b"), span("o", "b"), span("x", "z")];
+  const added = span("d", "e");
+  const extended = KeySet.of(spans).with(added);
+  const whole = KeySet.of([...spans, added]);
+
+  for (const key of "abcdemnoxyz") assert.equal(extended.has(key), whole.has(key), key);
+});
