@@ -15,6 +15,10 @@ export function endpointsIn({ endpoints }: Readonly<Record<string, unknown>>): s
   return Array.isArray(endpoints) ? endpoints.map(String).filter(isHttpsUrl).join() : "";
 }
 
+/** The order of the URLs differs between members, and changes when one restarts. */
+export const hasSameUrls = (a: string, b: string): boolean =>
+  a.split(",").sort().join() === b.split(",").sort().join();
+
 /** Converts the file `endpoints` to a list with commas. If edited, it may have one URL per line. */
 export const parseEndpoints = (text: string): string => text.match(/[^\s,]+/g)?.join() ?? "";
 

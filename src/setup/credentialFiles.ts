@@ -15,6 +15,7 @@ import { errorCode, errorMessage } from "../base/builtins.ts";
 import { namingFile } from "../base/fileError.ts";
 import { StartError } from "../base/startError.ts";
 import {
+  hasSameUrls,
   membersName,
   credentialNames as names,
   parseEndpoints,
@@ -77,7 +78,7 @@ export class CredentialFiles {
         : recorded === listed || (recorded !== "" && listed === members);
     if (listed !== "" && !isGenerated) return false;
 
-    if (listed === members && recorded === members) return true;
+    if (recorded === listed && hasSameUrls(listed, members)) return true;
     await this.withLock(async () => {
       if (this.endpoints !== listed) return;
       if (listed !== members) await this.#writeNote("endpoints", members);
@@ -102,10 +103,10 @@ export class CredentialFiles {
     }
 
     try {
-      namingFile("write", file, () => writeFileSync(file, "", { flag: "wx" }));
+      writeFileSync(file, "", { flag: "wx" });
     } catch (error) {
       if (errorCode(error) === "EEXIST") return undefined;
-      throw error;
+      throw this.#notWritable(error);
     }
 
     // A script may end while it waits for a member.
@@ -185,7 +186,7 @@ export class CredentialFiles {
     try {
       await fs.writeFile(probe, "\n", { flag: "wx" });
     } catch (error) {
-      throw new StartError(`${this.path} must be writable for a renewal: ${errorMessage(error)}`);
+      throw this.#notWritable(error);
     } finally {
       await fs.unlink(probe).catch(() => {});
     }
@@ -193,6 +194,10 @@ export class CredentialFiles {
     const version = await this.#writeVersion({ ca: "", key: "", cert: "" });
     if (version === undefined) await this.#overwrite(undefined);
     else await fs.rm(version, { recursive: true });
+  }
+
+  #notWritable(error: unknown): StartError {
+    return new StartError(`${this.path} must be writable for a renewal: ${errorMessage(error)}`);
   }
 
   /** Exactly those who could read a file can read it afterwards; otherwise nothing changes. */

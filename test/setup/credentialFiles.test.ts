@@ -317,6 +317,8 @@ test("the endpoints follow the members unless the user has written them", async 
     [[generate, edit("lb\n")], "lb"],
     [[generate, edit("a\n")], "a"],
     [[choose], "a"],
+    // Another member lists the same URLs in another order.
+    [[(files: CredentialFiles) => files.saveEndpoints("c,a")], "c,a"],
     // As from an earlier release.
     [[edit("a\n")], "a,c"],
     [[edit("a,lb\n")], "a,lb"],

@@ -47,13 +47,13 @@ export async function renewFiles(
   certificate: X509Certificate,
   obtain: () => Promise<Obtained>,
 ): Promise<{ readonly endpoints: string; readonly expiresMs: number } | undefined> {
-  // A certificate that is signed but not stored would suppress the warning for the one in use.
-  await files.checkReplaceable();
-
   // The lock of a killed process must end well before the certificate.
   const lockMs = Math.min(lockMsMax, parseClientTerms(certificate).lifetimeMs / 6);
   return await files.withLock(async () => {
     if (!new X509Certificate(files.read().cert).raw.equals(certificate.raw)) return undefined;
+
+    // A certificate that is signed but not stored would suppress the warning for the one in use.
+    await files.checkReplaceable();
     const { credentials, endpoints } = await obtain();
 
     const renewed = new X509Certificate(credentials.cert);
