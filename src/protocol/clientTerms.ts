@@ -18,6 +18,10 @@ export const issuedMsOf = ({ validFrom }: X509Certificate): number =>
 
 export const expiresMsOf = ({ validTo }: X509Certificate): number => Date.parse(validTo);
 
+/** The form in which members list certificates, including those of their CAs. */
+export const fingerprintOf = ({ fingerprint256 }: X509Certificate): string =>
+  Buffer.from(fingerprint256.replaceAll(":", ""), "hex").toString("base64url");
+
 export function parseClientTerms(certificate: X509Certificate): ClientTerms {
   const hosts = (certificate.subjectAltName ?? "")
     .split(", ")

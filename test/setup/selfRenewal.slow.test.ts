@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
-import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { appendFileSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import fs from "node:fs/promises";
 import { join } from "node:path";
 import { after, test } from "node:test";
@@ -33,6 +33,7 @@ const member = await ready(host.quorlet(init.split(" ")));
 const { pki } = new LocalMember(host.dataDir);
 const members = `https://127.0.0.1:${port}`;
 const outdated = `${members},https://127.0.0.1:${unusedPort}`;
+const otherCa = issueCertificate({ commonName: "proxy", validMs: 60 * minuteMs }).cert;
 
 /** The certificate has a lifetime of an hour, so its renewal is due after 40 minutes. */
 async function issue(ageMinutes: number, isRenewable = true): Promise<CredentialFiles> {
@@ -66,7 +67,8 @@ async function runScript({ path }: CredentialFiles): Promise<void> {
 const untilRenewed = (files: CredentialFiles, cert: string): Promise<void> =>
   retryTransient(() => assert.notEqual(files.read().cert, cert), "the renewal");
 
-test("the clients that share a directory renew its certificate once", async () => {
+test("the clients that share a directory renew its certificate once", async (t) => {
+  const check = t.mock.method(CredentialFiles.prototype, "checkReplaceable");
   const files = await issue(41);
   const { cert } = files.read();
   const clients = [1, 2, 3].map(() => connectFromDirectory(files.path));
@@ -79,6 +81,7 @@ test("the clients that share a directory renew its certificate once", async () =
   const renewed = serialOf(new X509Certificate(files.read().cert));
   await retryTransient(() => assert.ok(member.output.includes(renewed)), "the log");
   assert.equal(member.output.match(/renewed client certificate/g)?.length, 1);
+  assert.equal(check.mock.callCount(), 1, "only the holder of the lock writes trial files");
 });
 
 test("a short script renews its certificate, and ends", async () => {
@@ -100,6 +103,24 @@ test("a certificate that is not due or not renewable stays, without a warning", 
     await runScript(files);
     assert.deepEqual(files.read(), before);
   }
+});
+
+test("a CA that a person has added is no reason for a renewal, and survives one", async () => {
+  const fresh = await issue(0);
+  appendFileSync(fresh.file("ca"), otherCa);
+  await fresh.saveEndpoints(outdated);
+  const before = fresh.read();
+
+  // A check follows the members after any renewal.
+  using _freshClient = connectFromDirectory(fresh.path);
+  await retryTransient(() => assert.equal(fresh.endpoints, members), "the endpoints");
+  assert.deepEqual(fresh.read(), before);
+
+  const due = await issue(41);
+  appendFileSync(due.file("ca"), otherCa);
+  using _dueClient = connectFromDirectory(due.path);
+  await untilRenewed(due, due.read().cert);
+  assert.equal(due.read().ca, before.ca);
 });
 
 test("the endpoints follow the members only if Quorlet wrote them", async () => {
@@ -158,12 +179,14 @@ test("a check that has lost its connection is repeated on the next one", async (
 test("a client renews its certificate after a rotation of the CAs", async () => {
   const files = new CredentialFiles(tempDir());
   await succeeds(host.quorlet(["credentials", "app", "--out", files.path]));
+  appendFileSync(files.file("ca"), otherCa);
   const { cert } = files.read();
   await succeeds(host.quorlet(["ca", "rotate", "--overlap", "1h"]));
 
   using client = connectFromDirectory(files.path);
   await untilRenewed(files, cert);
   await succeeds(host.quorlet(["ca", "finish"]));
+  assert.equal(files.read().ca, pki.read("client-ca").cert + otherCa);
 
   await client.put("key", "value", { retryForMs: 60_000, repeatable: true });
 });

@@ -1,12 +1,13 @@
 // The keys and certificates in the data directory of a member that `init` or `join` created.
 
-import { createHash, createPrivateKey, X509Certificate } from "node:crypto";
+import { createPrivateKey, X509Certificate } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import path from "node:path";
 import { attempt } from "../../base/attempt.ts";
 import { isSystemError } from "../../base/fileError.ts";
 import { StartError } from "../../base/startError.ts";
+import { fingerprintOf } from "../../protocol/clientTerms.ts";
 import { readTextFile, writeFileDurably } from "../../storage/jsonFile.ts";
 import { remedies } from "../../storage/remedies.ts";
 import { makeDirectoryDurably } from "../../storage/syncDirectory.ts";
@@ -44,7 +45,7 @@ export const authorityRequest = (name: AuthorityName, generation = 1): Certifica
 });
 
 export const computeFingerprint = (certificate: string): string =>
-  createHash("sha256").update(new X509Certificate(certificate).raw).digest("base64url");
+  fingerprintOf(new X509Certificate(certificate));
 
 /** Only the files of the CAs need a remedy, because every start replaces the others. */
 function parseFile<T>(file: string, parse: (pem: Buffer) => T): T {

@@ -14,6 +14,7 @@ import type { SocketChannel } from "../../client/connection/socketChannel.ts";
 import {
   credentialNames,
   endpointsIn,
+  hasSameUrls,
   membersName,
   parseEndpoints,
 } from "../../client/credentialDirectory.ts";
@@ -22,7 +23,7 @@ import { warnOnce } from "../../client/warnOnce.ts";
 import { expiresMsOf, parseClientTerms } from "../../protocol/clientTerms.ts";
 import { credentialsPath } from "../../protocol/credentials.ts";
 import type { Json } from "../../server/enrollment/protocol.ts";
-import { choosePollMs, findDueMs, findRemainingMs } from "./schedule.ts";
+import { choosePollMs, findDueMs, findRemainingMs, splitCas } from "./schedule.ts";
 
 /** A script that ends during a renewal waits this long for it, or it could never be renewed. */
 const holdMsMax = 2_000;
@@ -41,6 +42,8 @@ export class DirectoryKeeper {
   #loaded: { readonly text: string; readonly certificate: X509Certificate } | undefined;
   /** The failures to renew that certificate. */
   #failure: { readonly sinceMs: number; readonly retryAtMs: number } | undefined;
+  /** The CAs of the file and of the member with which that certificate was last found current. */
+  #currentCas: string | undefined;
 
   /** @param options those of the channel. */
   constructor(directory: string, channel: SocketChannel, options: ConnectOptions) {
@@ -94,20 +97,31 @@ export class DirectoryKeeper {
     if (certificate === undefined || !parseClientTerms(certificate).isRenewable) return;
 
     const isDue = await authorities.then(
-      (response) => findRemainingMs(certificate, this.#read(credentialNames.ca), response) === 0,
+      (response) => this.#isDue(certificate, response),
       () => findDueMs(certificate) <= Date.now() && !this.#channel.closed,
     );
     if (!isDue || realTime.nowMs() < (this.#failure?.retryAtMs ?? 0)) return;
 
     let pauseMsMax = 0;
     try {
-      await authorities;
+      const { added } = splitCas(this.#read(credentialNames.ca), await authorities);
       // A lost connection must not delay the renewal on the next one.
       pauseMsMax = retryMsMax;
-      if (connection) await this.#renew(certificate, keyAddress(connection.key));
+      if (connection) await this.#renew(certificate, keyAddress(connection.key), added);
     } catch (error) {
       this.#onFailure(certificate, error, pauseMsMax);
     }
+  }
+
+  #isDue(certificate: X509Certificate, response: Json): boolean {
+    const ca = this.#read(credentialNames.ca);
+    const cas = `${ca}${response.ca}`;
+    // Parsing the CAs and verifying the signature would be most of an idle client's work.
+    if (cas === this.#currentCas) return findDueMs(certificate) <= Number(response.nowMs);
+
+    if (findRemainingMs(certificate, splitCas(ca, response).own, response) === 0) return true;
+    this.#currentCas = cas;
+    return false;
   }
 
   /** @returns undefined if the program has chosen another certificate than the directory's. */
@@ -122,18 +136,19 @@ export class DirectoryKeeper {
     if (text !== this.#loaded?.text) {
       this.#loaded = { text, certificate: new X509Certificate(text) };
       this.#failure = undefined;
+      this.#currentCas = undefined;
     }
     return this.#loaded.certificate;
   }
 
-  async #renew(certificate: X509Certificate, address: string): Promise<void> {
+  async #renew(certificate: X509Certificate, address: string, addedCas: string): Promise<void> {
     const hold = new ProcessHold();
     hold.set(true);
     const timer = quietTimer(() => hold.set(false), holdMsMax);
 
     try {
       const { renewDirectory } = await import("./updates.ts");
-      await renewDirectory(this.#directory, certificate, address, this.#options);
+      await renewDirectory(this.#directory, { certificate, addedCas, address }, this.#options);
     } finally {
       timer.stop();
       hold.set(false);
@@ -165,7 +180,7 @@ export class DirectoryKeeper {
     const recorded = attempt(() => parseEndpoints(this.#read(membersName)));
     // Without a record, only a list of exactly the members is known not to be a person's choice.
     const isGenerated = recorded === listed || (recorded !== "" && listed === members);
-    const isCurrent = listed === members && recorded === members;
+    const isCurrent = recorded === listed && hasSameUrls(listed, members);
     if (members === "" || !isGenerated || isCurrent) return;
 
     const { saveEndpoints } = await import("./updates.ts");

@@ -1,6 +1,6 @@
 // Decides when a client's certificate is renewed, for the daemon and for the typed client.
 import { X509Certificate } from "node:crypto";
-import { expiresMsOf, parseClientTerms } from "../../protocol/clientTerms.ts";
+import { expiresMsOf, fingerprintOf, parseClientTerms } from "../../protocol/clientTerms.ts";
 
 /** Interval at which a member is asked whether the CAs or members have changed. */
 const pollMs = 10_000;
@@ -20,6 +20,23 @@ export const findDueMs = (certificate: X509Certificate): number =>
 
 const certificatePattern = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
+const parseCas = (ca: string): readonly X509Certificate[] =>
+  (ca.match(certificatePattern) ?? []).map((text) => new X509Certificate(text));
+
+/**
+ * Separates the cluster's present and former CAs from those that a person has added to a CA file.
+ * @param response that of the method Authorities.
+ */
+export function splitCas(
+  ca: string,
+  { fingerprints }: Readonly<Record<string, unknown>>,
+): { readonly own: string; readonly added: string } {
+  const { own = [], added = [] } = Object.groupBy(parseCas(ca), (one) =>
+    Array.isArray(fingerprints) && !fingerprints.includes(fingerprintOf(one)) ? "added" : "own",
+  );
+  return { own: own.join(""), added: added.join("") };
+}
+
 /**
  * @param ca the text of the directory's CA file.
  * @param response that of the method Authorities.
@@ -30,7 +47,7 @@ export function findRemainingMs(
   ca: string,
   response: Readonly<Record<string, unknown>>,
 ): number {
-  const own = (ca.match(certificatePattern) ?? []).map((text) => new X509Certificate(text));
+  const own = parseCas(ca);
   const isCurrent =
     own.join("") === response.ca && own.some(({ publicKey }) => certificate.verify(publicKey));
   return isCurrent ? Math.max(0, findDueMs(certificate) - Number(response.nowMs)) : 0;

@@ -17,13 +17,23 @@ export async function saveEndpoints(directory: string, members: string): Promise
   await new CredentialFiles(directory).saveEndpoints(members);
 }
 
+interface Renewal {
+  readonly certificate: X509Certificate;
+  /** The CAs that a person has added to the directory's file. They stay there. */
+  readonly addedCas: string;
+  /** The member to ask. */
+  readonly address: string;
+}
+
 export async function renewDirectory(
   directory: string,
-  certificate: X509Certificate,
-  address: string,
+  { certificate, addedCas, address }: Renewal,
   options: ConnectOptions,
 ): Promise<void> {
-  await renewFiles(new CredentialFiles(directory), certificate, () => obtain(address, options));
+  await renewFiles(new CredentialFiles(directory), certificate, async () => {
+    const { credentials, ...obtained } = await obtain(address, options);
+    return { ...obtained, credentials: { ...credentials, ca: credentials.ca + addedCas } };
+  });
 }
 
 /** A member signs only for a gRPC connection, and the client's own are usually WebSockets. */
