@@ -5,6 +5,7 @@ import { parseArgs } from "node:util";
 import { handleInterrupts } from "../../../bench/interrupt.ts";
 import { errorMessage } from "../../../src/base/builtins.ts";
 import { twoColumns } from "../../../src/cli/flags/helpLayout.ts";
+import { runAged } from "./aged.ts";
 import { disturbances } from "./disturbances/all.ts";
 import { runEndurance } from "./endurance.ts";
 import { type BudgetName, budgets } from "./memoryLimit.ts";
@@ -14,6 +15,7 @@ import { runUntended } from "./untended.ts";
 const usage = `Usage: npm run soak -- [--minutes 30] [--seed N]
        npm run soak -- --table [--rows NAME,...] [--memory 256MiB,4GiB]
        npm run soak -- --untended [--gigabytes 20]
+       npm run soak -- --aged [--days 365]
 
 ${twoColumns([
   ["--minutes N", "duration of the long run"],
@@ -25,8 +27,10 @@ ${twoColumns([
   ["--verbose", "print the log of each process after a row that fails"],
   ["--untended", "rewrite keys in a cluster of init with 256 MiB and 1 GiB disks; requires root"],
   ["--gigabytes N", "the amount to write (default: 20)"],
+  ["--aged", "compare the costs of a production cluster after a week and after a year"],
+  ["--days N", "the age to reach (default: 365)"],
 ])}
---untended moves the clocks of all processes, which requires Linux and a C compiler.
+--untended and --aged move the clocks of all processes, which requires Linux and a C compiler.
 
 Rows:
 ${twoColumns(disturbances.map(({ name, summary }) => [name, summary]))}`;
@@ -35,6 +39,7 @@ ${twoColumns(disturbances.map(({ name, summary }) => [name, summary]))}`;
 const modeFlags = {
   table: ["rows", "memory", "deadline", "verbose"],
   untended: ["gigabytes"],
+  aged: ["days"],
 } as const;
 const longRunFlags = ["minutes", "seed"] as const;
 
@@ -67,6 +72,8 @@ function parse(): () => Promise<boolean> {
       verbose: { type: "boolean" },
       untended: { type: "boolean" },
       gigabytes: { type: "string" },
+      aged: { type: "boolean" },
+      days: { type: "string" },
       help: { type: "boolean" },
     },
   });
@@ -93,6 +100,10 @@ function parse(): () => Promise<boolean> {
   if (mode === "untended") {
     const bytes = 1e9 * positive("gigabytes", values.gigabytes ?? "20");
     return () => runUntended(bytes);
+  }
+  if (mode === "aged") {
+    const days = positive("days", values.days ?? "365");
+    return () => runAged(days);
   }
 
   const names = selected(
