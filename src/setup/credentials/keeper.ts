@@ -35,6 +35,7 @@ export class DirectoryKeeper {
   readonly #directory: string;
   readonly #channel: SocketChannel;
   readonly #options: ConnectOptions;
+  readonly #startMs = realTime.nowMs();
 
   #timer: { stop(): void } | undefined;
   #isChecking = false;
@@ -64,7 +65,8 @@ export class DirectoryKeeper {
 
   #schedule(): void {
     const certificate = this.#loaded?.certificate;
-    const delayMs = choosePollMs(certificate && parseClientTerms(certificate).lifetimeMs);
+    const lifetimeMs = certificate && parseClientTerms(certificate).lifetimeMs;
+    const delayMs = choosePollMs(lifetimeMs, realTime.nowMs() - this.#startMs);
     this.#timer?.stop();
     if (!this.#channel.closed) this.#timer = quietTimer(() => void this.#check(), delayMs);
   }

@@ -4,14 +4,19 @@ import { expiresMsOf, fingerprintOf, parseClientTerms } from "../../protocol/cli
 
 /** Interval at which a member is asked whether the CAs or members have changed. */
 const pollMs = 10_000;
+/** A cluster can have thousands of idle programs, so each asks less often as it gets older. */
+const programPollMsMax = 60_000;
+const programPollsPerAge = 10;
 export const retryMsMin = 200;
 
 /**
  * Processes that started or failed together must not keep asking together.
  * @param lifetimeMs shortens the interval, so that ten attempts fit before the expiry.
+ * @param programAgeMs the time for which a typed client has run.
  */
-export function choosePollMs(lifetimeMs = Infinity): number {
-  return Math.min(pollMs, Math.max(retryMsMin, lifetimeMs / 30)) * (0.5 + Math.random() / 2);
+export function choosePollMs(lifetimeMs = Infinity, programAgeMs = 0): number {
+  const usualMs = Math.min(Math.max(pollMs, programAgeMs / programPollsPerAge), programPollMsMax);
+  return Math.min(usualMs, Math.max(retryMsMin, lifetimeMs / 30)) * (0.5 + Math.random() / 2);
 }
 
 /** A renewal is due when a third of the lifetime remains. */

@@ -142,11 +142,12 @@ class AgedCluster {
     await cluster.run("del", "--prefix", `/${former}/`);
   }
 
-  /** The program checks the CAs every few seconds, but the overlap lasts only seven moves. */
-  async rotateAuthorities(): Promise<void> {
+  /** The program checks the CAs once a minute, but the overlap lasts only seven moves. */
+  async rotateAuthorities(clock: MovedClock): Promise<void> {
     const read = (): string => readFileSync(join(this.#credentials, "client.crt"), "utf8");
     const before = read();
     await this.#cluster.run("ca", "rotate");
+    clock.advance(60_000);
     await within(
       timeoutMs,
       () => "the program has not renewed its certificate",
@@ -221,7 +222,7 @@ export async function runAged(days: number): Promise<boolean> {
         clock.advance(dayMs / moves);
         await aged.untilBackedUp(revision);
       }
-      if (day % daysPerRotation === 0) await aged.rotateAuthorities();
+      if (day % daysPerRotation === 0) await aged.rotateAuthorities(clock);
       if (day % daysPerMonth === 0) {
         await aged.replaceMember(day / daysPerMonth);
         await aged.replaceUser(day / daysPerMonth);
