@@ -3,6 +3,7 @@
 import { attempt } from "../../base/attempt.ts";
 import type { LeaseId } from "../../base/brand.ts";
 import { compareBytes, copyBytes, emptyBytes, equalBytes } from "../../base/bytes.ts";
+import { minOf } from "../../base/collections/extremes.ts";
 import { Reader } from "../../protocol/proto/reader.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
 import { KeyValue } from "./results.ts";
@@ -49,7 +50,7 @@ export function computeHeldBytesMax(): number {
     attempt(() => process.constrainedMemory()),
     attempt(() => process.getBuiltinModule("node:os").totalmem()),
   ];
-  const memoryBytes = Math.min(...limits.map((limit) => limit || Number.POSITIVE_INFINITY));
+  const memoryBytes = minOf(limits.map((limit) => limit || Number.POSITIVE_INFINITY));
   const usableBytes = Math.floor((memoryBytes - reservedBytes) / 2);
   return Math.max(heldBytesMin, Math.min(heldBytesMax, usableBytes));
 }
