@@ -9,6 +9,7 @@ import { after, test } from "node:test";
 import { type ConnectionOptions, connect } from "node:tls";
 import { freePorts } from "../../../bench/harness/ports.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
+import { supportedLevel } from "../../../src/base/features.ts";
 import { runSetup } from "../../../src/cli/setup/run.ts";
 import { attemptsMax } from "../../../src/server/enrollment/attemptLimiter.ts";
 import { joinProtocol, listOf } from "../../../src/server/enrollment/protocol.ts";
@@ -150,7 +151,8 @@ test("a member that rejects a join is not also reported as a faulty tunnel", asy
 });
 
 test("a repeated join adds one learner, and conflicts remove no member", async () => {
-  const request = { secret, id: "a1", name: "two", peerUrls: [`https://127.0.0.1:${unusedPort}`] };
+  const peerUrls = [`https://127.0.0.1:${unusedPort}`];
+  const request = { secret, id: "a1", name: "two", peerUrls, level: supportedLevel };
   await send(joiner, "join", request);
   await send(joiner, "join", request);
 
