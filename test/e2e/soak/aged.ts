@@ -40,8 +40,11 @@ const measuredRounds = 60;
 
 type Figures = ReadonlyMap<string, number>;
 
-function diskMiB(directory: string): number {
-  return Number.parseInt(execFileSync("du", ["-sk", directory], { encoding: "utf8" }), 10) / 1024;
+const withoutLog = ["--exclude=*.wal", "--exclude=spare-*.tmp"];
+
+function diskMiB(directory: string, options: readonly string[] = []): number {
+  const output = execFileSync("du", ["-sk", ...options, directory], { encoding: "utf8" });
+  return Number.parseInt(output, 10) / 1024;
 }
 
 async function leastOf(measure: () => Promise<number>): Promise<number> {
@@ -169,8 +172,10 @@ class AgedCluster {
     });
     figures.set("CPU time of all members per operation (ms)", callMs);
     figures.set("Memory of the largest member (MiB)", Math.max(...pids.map(anonMiB)));
-    const disks = members.map(({ dataDir }) => diskMiB(dataDir));
-    figures.set("Disk of the largest member (MiB)", Math.max(...disks));
+    const disks = members.map(({ dataDir }) => diskMiB(dataDir, withoutLog));
+    figures.set("Disk of the largest member, without log (MiB)", Math.max(...disks));
+    const logs = members.map(({ dataDir }) => diskMiB(dataDir) - diskMiB(dataDir, withoutLog));
+    figures.set("Log of the largest member (MiB)", Math.max(...logs));
     const { memoryBytes = NaN } = await this.work({ rounds: 0, measuresMemory: true });
     figures.set("Heap and buffers of the program (MiB)", memoryBytes / mebibyte);
     figures.set("Memory of the program (MiB)", anonMiB(this.#program.pid));
