@@ -26,6 +26,8 @@ const fittingMinimum = "8 revisions";
 /** The history of this period does not fit. */
 const periodUs = 12_000_000;
 const longMinimum = `${periodUs / 1e6}s`;
+/** A member dates the revisions before its first sample by its wall clock, which may be wrong. */
+const firstSampleUs = 2_000_000;
 
 export function checkFullDisks(cluster: SimCluster, random: Prng): void {
   const { members, sites } = cluster;
@@ -34,6 +36,7 @@ export function checkFullDisks(cluster: SimCluster, random: Prng): void {
   const run = new FullDisks(cluster, minimum);
   run.set("retention", "");
   run.set("retention-min", minimum);
+  if (minimum === longMinimum) cluster.run(firstSampleUs);
 
   const volumes = new Set(members.map((member) => filesOf(member).volume));
   for (const volume of volumes) shrink(volume, members, random);
