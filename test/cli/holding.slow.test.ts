@@ -137,19 +137,19 @@ test("elect -l prints each leader, but not that of a nested election", async () 
   await client.put("db/first", "changed");
 
   const stopped = new AbortController();
-  const afterEachLeader = [
-    async () => {
-      await client.delete("db/first");
-      await client.delete("db/replica/1");
-    },
-    async () => stopped.abort(),
-  ];
+  const firstPrinted = Promise.withResolvers<void>();
+  const afterEachLeader = [() => firstPrinted.resolve(), () => stopped.abort()];
+  const deleted = firstPrinted.promise.then(async () => {
+    await client.delete("db/first");
+    await client.delete("db/replica/1");
+  });
   const { stdout } = await ownCtl({
     tool: "quorlet",
     args: ["elect", "-l", "db", ...where],
     interrupted: stopped.signal,
-    onWrite: () => void afterEachLeader.shift()?.(),
+    onWrite: () => afterEachLeader.shift()?.(),
   });
+  await deleted;
 
   assert.equal(stdout, "db/first\nchanged\ndb/second\n2\n");
 });
