@@ -87,7 +87,7 @@ class AgedCluster {
 
     // No daemon renews this certificate.
     this.#credentials = await cluster.issue("app", "--prefix=/app/", "--ttl=2160h");
-    const script = fileURLToPath(new URL("agedProgram.js", import.meta.url));
+    const script = fileURLToPath(new URL("agedProgram.ts", import.meta.url));
     const args = ["--expose-gc", script, this.#credentials];
     this.#program = new Child({ command: process.execPath, args, hasChannel: true });
     cluster.cleanup.defer(() => this.#program.kill9());

@@ -1,5 +1,0 @@
-// Lets a worker run TypeScript with the same loader as the tests.
-import { register } from "tsx/esm/api";
-
-register();
-await import("./fillingWorker.ts");

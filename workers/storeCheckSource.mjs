@@ -1,6 +1,0 @@
-// Only for development: lets the check thread run TypeScript. The built storeCheck.js does not need this
-// file.
-import { register } from "tsx/esm/api";
-
-register();
-await import("./storeCheck.ts");
