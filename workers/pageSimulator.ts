@@ -1,5 +1,5 @@
 // Entry of the browser's worker that runs the simulator for the dashboard.
-import type { Recording, RunName } from "../src/server/inspect/scene.ts";
+import type { Recording, RunName } from "../src/protocol/inspect/scene.ts";
 import { recordSeed } from "../src/simulator/recorder.ts";
 import { recordTour } from "../src/simulator/tour.ts";
 

@@ -1,7 +1,7 @@
 // A Quorlet or etcd cluster in child processes on the loopback interface, for tests and benchmarks.
 
 import { join } from "node:path";
-import { inUseReason } from "../../src/server/host/listeners/bindError.ts";
+import { inUseReason } from "../../src/net/bindError.ts";
 import type { Environment } from "./child.ts";
 import {
   initialClusterFlag,

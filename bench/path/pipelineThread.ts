@@ -21,7 +21,7 @@ import { EventLoop } from "../../src/server/host/eventLoop.ts";
 import { GarbageLimit } from "../../src/server/host/memory/garbageLimit.ts";
 import { openStore } from "../../src/server/host/openStore.ts";
 import { PeerNetwork } from "../../src/server/host/peerNetwork.ts";
-import { recentLogBytesMax, segmentBytesMax } from "../../src/server/host/settings.ts";
+import { recentLogBytesMax, segmentBytesMax } from "../../src/server/settings.ts";
 import { CommandKind } from "../../src/state/apply/command.ts";
 import type { StoreBackend } from "../../src/storage/storeBackend.ts";
 import { FsLogDisk } from "../../src/storage/wal/diskFs.ts";

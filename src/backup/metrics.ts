@@ -2,7 +2,7 @@
 
 import { createServer } from "node:http";
 import { listenOn } from "../net/listen.ts";
-import { MetricsText, metricsContentType } from "../server/metrics/text.ts";
+import { MetricsText, metricsContentType } from "../telemetry/metricsText.ts";
 import type { BackupStatus } from "./runner.ts";
 
 const connectionsMax = 64;

@@ -33,7 +33,7 @@ export function isQueueKey(name: Uint8Array, key: Uint8Array): boolean {
 /**
  * No key reaches this revision. The commands of a call are tagged with a compare that always holds:
  * that the key's mod revision differs from a number of at least this size. See
- * server/api/locks/claim.ts.
+ * api/locks/claim.ts.
  */
 export const callTagMin = 2 ** 51;
 

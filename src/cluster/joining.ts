@@ -4,10 +4,10 @@
 import { parseHexId } from "../base/brand.ts";
 import { StartError } from "../base/startError.ts";
 import { shellWord } from "../base/text/shellWord.ts";
-import { fieldsOf, listOf } from "../server/enrollment/protocol.ts";
-import { linkUrl } from "../server/host/listeners/address.ts";
+import { linkUrl } from "../net/address.ts";
+import { fieldsOf, listOf } from "../pki/protocol.ts";
 import { fetchMembers } from "../server/peers/fetchMembers.ts";
-import { outgoingHint } from "../server/peers/setupHints.ts";
+import { outgoingHint } from "../server/rejections/setupHints.ts";
 import type { PeerTls } from "../server/tls/peerTls.ts";
 import { inspectDataDir } from "../storage/directory/dataDir.ts";
 import type { DataMarker } from "../storage/directory/markerFile.ts";

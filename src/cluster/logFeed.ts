@@ -1,6 +1,6 @@
 // Passes the log lines of members to a function in this process instead of stderr.
 import { MessageChannel } from "node:worker_threads";
-import { type LogFeed, waitingBytesAt } from "../server/logging/outputs.ts";
+import { type LogFeed, waitingBytesAt } from "../telemetry/outputs.ts";
 
 export function feedTo(take: (line: string) => void): LogFeed {
   const { port1, port2 } = new MessageChannel();

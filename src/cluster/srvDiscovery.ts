@@ -3,7 +3,7 @@
 import type { SrvRecord } from "node:dns";
 import { errorMessage } from "../base/builtins.ts";
 import { StartError } from "../base/startError.ts";
-import { addressText } from "../server/host/listeners/address.ts";
+import { addressText } from "../net/address.ts";
 import type { MemberSeed } from "./identity.ts";
 
 export interface SrvQuery {

@@ -1,7 +1,7 @@
 // Connects each client of the gateway to a reachable endpoint, in rotation.
 import type { Duplex } from "node:stream";
 import { errorMessage } from "../base/builtins.ts";
-import { RepeatedWarning } from "../server/logging/repeatedWarning.ts";
+import { RepeatedWarning } from "../telemetry/repeatedWarning.ts";
 import type { Upstream } from "./upstreams.ts";
 
 /**

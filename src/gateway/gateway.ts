@@ -3,13 +3,13 @@
 
 import { createServer, type Server, Socket } from "node:net";
 import type { Duplex } from "node:stream";
+import type { Address } from "../net/address.ts";
 import { needsProxyLogin } from "../net/connectFailure.ts";
 import { dialBytes } from "../net/dial.ts";
 import type { ProxyRules } from "../net/proxyRules.ts";
 import { keepAliveMs } from "../net/tunnelStream.ts";
 import { TunnelError } from "../net/tunnelUrl.ts";
-import type { Address } from "../server/host/listeners/address.ts";
-import { RepeatedWarning } from "../server/logging/repeatedWarning.ts";
+import { RepeatedWarning } from "../telemetry/repeatedWarning.ts";
 import { Balancer, type BalancerOptions, type Connection } from "./balancer.ts";
 import { awaitFirstResponse } from "./firstResponse.ts";
 import { forward } from "./forward.ts";

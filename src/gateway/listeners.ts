@@ -2,9 +2,9 @@
 import type { AddressInfo, Server } from "node:net";
 import { errorMessage } from "../base/builtins.ts";
 import { StartError } from "../base/startError.ts";
+import type { Address } from "../net/address.ts";
+import { bindEvery } from "../net/bindEvery.ts";
 import { listenOn } from "../net/listen.ts";
-import type { Address } from "../server/host/listeners/address.ts";
-import { bindEvery } from "../server/host/listeners/bindEvery.ts";
 
 export interface Listeners {
   readonly port: number;

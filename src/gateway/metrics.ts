@@ -1,8 +1,8 @@
 // The pages of the gateway's --listen-metrics-urls.
 import { createServer, type RequestListener } from "node:http";
-import type { Address } from "../server/host/listeners/address.ts";
-import { MetricsText, metricsContentType, type Series } from "../server/metrics/text.ts";
-import { ConnectionLimit } from "../server/peers/connectionLimit.ts";
+import type { Address } from "../net/address.ts";
+import { ConnectionLimit } from "../net/connectionLimit.ts";
+import { MetricsText, metricsContentType, type Series } from "../telemetry/metricsText.ts";
 import { type ClusterView, endpointStates } from "./follow/clusterView.ts";
 import type { Gateway } from "./gateway.ts";
 import { type Listeners, listenOnEvery } from "./listeners.ts";

@@ -1,7 +1,7 @@
 // Starts a gateway with all its parts, for `gateway start` and `dev --gateway`.
 import { openFilesMax } from "../base/system.ts";
+import type { Address } from "../net/address.ts";
 import type { ProxyRules } from "../net/proxyRules.ts";
-import type { Address } from "../server/host/listeners/address.ts";
 import { ClusterTracker } from "./follow/clusterTracker.ts";
 import type { Access } from "./follow/memberSession.ts";
 import { Gateway } from "./gateway.ts";

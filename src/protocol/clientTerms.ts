@@ -1,5 +1,5 @@
 // Reads the lifetime of a client certificate of a cluster from `init`, and whether it is renewable.
-// server/enrollment/clientCertificate.ts describes how a certificate records them.
+// pki/clientCertificate.ts describes how a certificate records them.
 import type { X509Certificate } from "node:crypto";
 
 /** Certificates are backdated, so that hosts whose clocks are behind accept them. */

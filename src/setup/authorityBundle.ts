@@ -2,17 +2,17 @@
 // that clients keep their credentials after a recovery (docs/internals/enrollment.md).
 import type { BundleSource } from "../backup/bundles.ts";
 import { StartError } from "../base/startError.ts";
-import { computeFingerprint, type PkiDirectory } from "../server/enrollment/pkiDirectory.ts";
-import { fieldsOf, type Json, parseFields, textField } from "../server/enrollment/protocol.ts";
+import { parseAddress } from "../net/address.ts";
+import type { CertificatePair } from "../net/certificateFiles.ts";
+import { computeFingerprint, type PkiDirectory } from "../pki/pkiDirectory.ts";
+import { fieldsOf, type Json, parseFields, textField } from "../pki/protocol.ts";
 import {
   type AuthorityName,
   authorityNames,
   isTrustState,
   mergeTrust,
   type TrustState,
-} from "../server/enrollment/trustState.ts";
-import { parseAddress } from "../server/host/listeners/address.ts";
-import type { CertificatePair } from "../server/tls/certificateFiles.ts";
+} from "../pki/trustState.ts";
 import { Coordination } from "./autojoin/coordination.ts";
 import { LocalMember } from "./localMember.ts";
 

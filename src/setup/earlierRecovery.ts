@@ -7,13 +7,13 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { Manifest } from "../backup/format.ts";
 import { detectClusterOrigin } from "../backup/lineage.ts";
 import { StartError } from "../base/startError.ts";
+import type { CertificatePair } from "../net/certificateFiles.ts";
 import { listenOn } from "../net/listen.ts";
 import { retryAfterMsMax } from "../net/proxyBackoff.ts";
 import { isTunnelUrl } from "../net/tunnelUrl.ts";
+import { issueCertificate } from "../pki/issue.ts";
 import { callerIn } from "../server/peers/handshake.ts";
 import { acceptTunnels } from "../server/peers/tunnelAcceptor.ts";
-import type { CertificatePair } from "../server/tls/certificateFiles.ts";
-import { issueCertificate } from "../server/tls/issue.ts";
 import type { RecoveredMember } from "./recoveryRequest.ts";
 import type { Reporter } from "./reporter.ts";
 

@@ -3,7 +3,7 @@
 import { BlockList, isIP, isIPv4, isIPv6 } from "node:net";
 import { domainToASCII } from "node:url";
 import { listInterfaceAddresses } from "../base/interfaceAddresses.ts";
-import { addressText } from "../server/host/listeners/address.ts";
+import { addressText } from "../net/address.ts";
 
 /** Every member's certificates include these, for commands on its own host. */
 export const localNames: readonly string[] = ["localhost", "127.0.0.1", "::1"];

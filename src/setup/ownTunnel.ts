@@ -2,7 +2,7 @@
 // even if that URL is wrong, so the mistake would otherwise appear only when a client needs it.
 
 import { isTunnelUrl, tunnelPrefix } from "../net/tunnelUrl.ts";
-import { errorReason } from "../server/enrollment/protocol.ts";
+import { errorReason } from "../pki/protocol.ts";
 import type { LocalMember } from "./localMember.ts";
 import type { Reporter } from "./reporter.ts";
 import { send } from "./request.ts";

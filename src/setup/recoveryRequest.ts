@@ -1,7 +1,7 @@
 // What `--from-backup` is to restore, and as which member.
 
 import type { RestoreTarget } from "../backup/restorePoint.ts";
-import type { Address } from "../server/host/listeners/address.ts";
+import type { Address } from "../net/address.ts";
 import type { StoreEngine } from "../storage/engineNames.ts";
 import type { ConfiguredMember } from "./prepare.ts";
 

@@ -14,7 +14,7 @@ import {
   type Operation,
   readBody,
   Status,
-} from "../server/enrollment/protocol.ts";
+} from "../pki/protocol.ts";
 
 /** This is enough for the longest list of client certificates. */
 const responseLengthMax = 16 << 20;

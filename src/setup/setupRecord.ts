@@ -1,7 +1,7 @@
 // member.json: the configuration of a member, and the progress of the command that set it up.
 import { MemberId } from "../base/brand.ts";
 import { type PlannedMember, parseMembers } from "../cluster/joining.ts";
-import { fieldsOf, type Json, listOf } from "../server/enrollment/protocol.ts";
+import { fieldsOf, type Json, listOf } from "../pki/protocol.ts";
 
 /** Values of server flags, by name. */
 export type Flags = Readonly<Record<string, string>>;

@@ -5,9 +5,9 @@
 // the IDs, `join` asks the token's members, and restarts the member if none responds. An empty host
 // joins only the cluster with the token's cluster ID.
 import { StartError } from "../base/startError.ts";
+import { fieldsOf, type Json, listOf } from "../pki/protocol.ts";
+import { hashSecret, parseRecords, TokenStore } from "../pki/tokenStore.ts";
 import { type ClusterIds, idsIn, idsText } from "../protocol/clusterIds.ts";
-import { fieldsOf, type Json, listOf } from "../server/enrollment/protocol.ts";
-import { hashSecret, parseRecords, TokenStore } from "../server/enrollment/tokenStore.ts";
 import type { JoinToken } from "./joinToken.ts";
 import type { LocalMember } from "./localMember.ts";
 import { send } from "./request.ts";

@@ -1,8 +1,8 @@
 // Records a run for the dashboard, one step per trace event, without affecting the run.
 
 import type { Member } from "../member/member.ts";
+import type { Link, Recording, SceneMember, Step } from "../protocol/inspect/scene.ts";
 import { buildRaftView, Probe } from "../server/inspect/probe.ts";
-import type { Link, Recording, SceneMember, Step } from "../server/inspect/scene.ts";
 import type { SimCluster } from "./cluster.ts";
 import { runSeed, type SeedOptions } from "./runSeed.ts";
 import type { SimMember } from "./simMember.ts";

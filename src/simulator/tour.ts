@@ -2,7 +2,7 @@
 // waits for the events that it describes, so its text stays true when the code changes.
 import { unreachable } from "../base/assert.ts";
 import { Prng } from "../base/prng.ts";
-import type { Chapter, Recording } from "../server/inspect/scene.ts";
+import type { Chapter, Recording } from "../protocol/inspect/scene.ts";
 import { SimCluster } from "./cluster.ts";
 import { type Focus, withFocus } from "./focus.ts";
 import { Recorder } from "./recorder.ts";

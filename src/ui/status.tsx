@@ -1,7 +1,7 @@
 // The state of the cluster in a few words, and the banners for its problems.
 import { runbookText } from "../protocol/agreementText.ts";
 import { conflictRemedy } from "../protocol/historyConflict.ts";
-import type { SceneMember } from "../server/inspect/scene.ts";
+import type { SceneMember } from "../protocol/inspect/scene.ts";
 import { explainWriteObstacles } from "./drawing/quorum.ts";
 import { findSceneLeader, leaderTermOf } from "./drawing/story.ts";
 import { Problem } from "./kit/parts.tsx";

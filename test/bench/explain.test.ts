@@ -359,7 +359,7 @@ test("the waiting in any blocking call is separated from the CPU time that the k
 });
 
 test("decoding for an observer counts for the observer", () => {
-  const file = "server/api/observers/requestSummary.ts";
+  const file = "api/observers/requestSummary.ts";
   const observed = { name: "m1", profile: profileOf({ [`sum@${file},readPut@decode.ts`]: 1 }) };
   const { functions } = cpuBreakdown([observed], 1, { fileAt: (url) => url }) ?? assert.fail();
   assert.deepEqual(functions, [["sum", file, 1_000]]);

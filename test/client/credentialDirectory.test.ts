@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { freePorts } from "../../bench/harness/ports.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { directoryFlags } from "../../src/client/credentialDirectory.ts";
-import { issueCertificate } from "../../src/server/tls/issue.ts";
+import { issueCertificate } from "../../src/pki/issue.ts";
 import { CredentialFiles } from "../../src/setup/credentialFiles.ts";
 import { connectFromDirectory } from "../../src/setup/credentials/connect.ts";
 import { retryTransient } from "../support/turns.ts";

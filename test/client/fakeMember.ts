@@ -2,17 +2,12 @@
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { MessageChannel, type MessagePort } from "node:worker_threads";
+import type { StreamCall, StreamHandler, UnaryCall, UnaryMethod } from "../../src/api/call.ts";
 import { MemberId } from "../../src/base/brand.ts";
 import type { EtcdError, StatusCode } from "../../src/base/errors.ts";
 import { BatchChannel } from "../../src/client/connection/batchChannel.ts";
 import type { BatchChannelLimits } from "../../src/client/connection/channelLimits.ts";
 import { embeddedTransport } from "../../src/cluster/embeddedPort.ts";
-import type {
-  StreamCall,
-  StreamHandler,
-  UnaryCall,
-  UnaryMethod,
-} from "../../src/server/api/call.ts";
 import { BatchServer } from "../../src/server/listener/batchServer.ts";
 import { overMessagePort as serverPort } from "../../src/server/listener/sessionPort.ts";
 

@@ -13,9 +13,9 @@ import { Supervisor, type SupervisorHooks } from "../../src/cluster/supervisor.t
 import { standstillSec, Waiters, waitingLineSec } from "../../src/cluster/waiters.ts";
 import { Cluster, StartError } from "../../src/quorlet.ts";
 import { openStore } from "../../src/server/host/openStore.ts";
-import { serverSettings } from "../../src/server/host/settings.ts";
 import { progressText } from "../../src/server/host/startProgress.ts";
 import { StartReports } from "../../src/server/host/startReports.ts";
+import { serverSettings } from "../../src/server/settings.ts";
 import { Store } from "../../src/state/mvcc/store.ts";
 import type { Engine } from "../../src/storage/engine.ts";
 import { MemoryLog } from "../../src/storage/wal/memoryLog.ts";

@@ -8,13 +8,13 @@ import { Histogram } from "../../src/base/collections/histogram.ts";
 import { StatusCode } from "../../src/base/errors.ts";
 import type { MemberNumbers } from "../../src/member/numbers.ts";
 import { GrpcStats } from "../../src/server/grpc/stats.ts";
-import { serverSettings } from "../../src/server/host/settings.ts";
 import { CountedLink } from "../../src/server/metrics/countedLink.ts";
 import { DiskCounters } from "../../src/server/metrics/diskCounters.ts";
 import { MetricsPage } from "../../src/server/metrics/page.ts";
 import { writeProcess } from "../../src/server/metrics/process.ts";
-import { MetricsText } from "../../src/server/metrics/text.ts";
+import { serverSettings } from "../../src/server/settings.ts";
 import { CommandKind } from "../../src/state/apply/command.ts";
+import { MetricsText } from "../../src/telemetry/metricsText.ts";
 import { LocalCluster } from "../support/localCluster.ts";
 
 export const differingPeer = {

@@ -9,7 +9,7 @@ import { type DialOptions, dial } from "../../src/net/dial.ts";
 import { loginPauseMsMax, loginPauseMsMin, retryAfterMsMax } from "../../src/net/proxyBackoff.ts";
 import { ignoredProxyNote, parseProxyOption, proxyFor } from "../../src/net/proxyRules.ts";
 import { tunnelTo } from "../../src/net/tunnelUrl.ts";
-import { joinHint } from "../../src/server/peers/setupHints.ts";
+import { joinHint } from "../../src/server/rejections/setupHints.ts";
 import { send } from "../../src/setup/request.ts";
 import { ownCtl } from "../cli/testEnvironment.ts";
 import { retryTransient } from "../support/turns.ts";

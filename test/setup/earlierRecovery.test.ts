@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Manifest } from "../../src/backup/format.ts";
 import { retryAfterMsMax } from "../../src/net/proxyBackoff.ts";
-import { issueCertificate } from "../../src/server/tls/issue.ts";
+import { issueCertificate } from "../../src/pki/issue.ts";
 import { checkNotRecovered } from "../../src/setup/earlierRecovery.ts";
 
 const authority = issueCertificate({ hosts: ["ca"], purposes: ["serverAuth"], validMs: 60_000 });

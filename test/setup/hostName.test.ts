@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { test } from "node:test";
-import { issueCertificate, yearMs } from "../../src/server/tls/issue.ts";
+import { issueCertificate, yearMs } from "../../src/pki/issue.ts";
 import { listenHost, parseHost } from "../../src/setup/hostName.ts";
 
 test("every spelling of a host produces a certificate for that host", () => {

@@ -11,7 +11,7 @@ import { reporter } from "../../src/cli/setup/reporter.ts";
 import { runSetup } from "../../src/cli/setup/run.ts";
 import { parseSetupLine } from "../../src/cli/setup/setupLine.ts";
 import { markSecured } from "../../src/cluster/securedDirectory.ts";
-import type { Json } from "../../src/server/enrollment/protocol.ts";
+import type { Json } from "../../src/pki/protocol.ts";
 import { type Container, nextStep } from "../../src/setup/autojoin/nextStep.ts";
 import { Resizer } from "../../src/setup/autojoin/resizer.ts";
 import { LocalMember } from "../../src/setup/localMember.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { StartError } from "../../src/base/startError.ts";
-import { incomingHint, outgoingHint } from "../../src/server/peers/setupHints.ts";
+import { incomingHint, outgoingHint } from "../../src/server/rejections/setupHints.ts";
 import { actionFor, type SetupCommand } from "../../src/setup/actions.ts";
 import {
   classifyDirectory,

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { DirectoryDestination } from "../../src/backup/destination/directory.ts";
-import { hashSecret, TokenStore } from "../../src/server/enrollment/tokenStore.ts";
+import { hashSecret, TokenStore } from "../../src/pki/tokenStore.ts";
 import { readJson, writeJsonFile } from "../../src/storage/jsonFile.ts";
 import { makeDirectoryDurably } from "../../src/storage/syncDirectory.ts";
 

@@ -1,6 +1,6 @@
 // Passes requests to handlers as a listener does: the bytes are valid only within the call. They
 // are overwritten afterwards, so that a handler that keeps them without a copy fails its tests.
-import type { StreamHandler, UnaryCall, UnaryMethod } from "../../src/server/api/call.ts";
+import type { StreamHandler, UnaryCall, UnaryMethod } from "../../src/api/call.ts";
 import { lend } from "../../src/simulator/clients/handlerCall.ts";
 
 export function callUnary(

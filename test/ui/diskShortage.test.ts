@@ -1,7 +1,7 @@
 // The dashboard's banner for disks at their reserve.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { SceneMember, StorageView } from "../../src/server/inspect/scene.ts";
+import type { SceneMember, StorageView } from "../../src/protocol/inspect/scene.ts";
 import { describeDiskShortage } from "../../src/ui/usage/diskShortage.ts";
 
 const member = (name: string, storage: Partial<StorageView> = {}): SceneMember => ({

@@ -3,9 +3,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "../../src/base/prng.ts";
+import { type ActivitySample, sampleMs } from "../../src/protocol/inspect/protocol.ts";
+import type { RaftView, Scene, SceneMember } from "../../src/protocol/inspect/scene.ts";
 import { buildRaftView } from "../../src/server/inspect/probe.ts";
-import { type ActivitySample, sampleMs } from "../../src/server/inspect/protocol.ts";
-import type { RaftView, Scene, SceneMember } from "../../src/server/inspect/scene.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { type Focus, withFocus } from "../../src/simulator/focus.ts";
 import { drawConfig } from "../../src/simulator/seedConfig.ts";

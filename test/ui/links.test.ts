@@ -1,8 +1,8 @@
 // How the dashboard measures the silence of a member, and which member receives its requests.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type ActivitySample, sampleMs } from "../../src/server/inspect/protocol.ts";
-import type { RaftView } from "../../src/server/inspect/scene.ts";
+import { type ActivitySample, sampleMs } from "../../src/protocol/inspect/protocol.ts";
+import type { RaftView } from "../../src/protocol/inspect/scene.ts";
 import { chooseLink, type LinkState } from "../../src/ui/live/chooseLink.ts";
 import { runningTimeMs } from "../../src/ui/live/runningTime.ts";
 

@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ActivitySample } from "../../src/server/inspect/protocol.ts";
-import type { RaftView, Scene, SceneMember } from "../../src/server/inspect/scene.ts";
+import type { ActivitySample } from "../../src/protocol/inspect/protocol.ts";
+import type { RaftView, Scene, SceneMember } from "../../src/protocol/inspect/scene.ts";
 import { deriveClusterEvents } from "../../src/ui/drawing/clusterEvents.ts";
 import { explainWriteObstacles } from "../../src/ui/drawing/quorum.ts";
 import {

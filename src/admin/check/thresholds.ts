@@ -1,6 +1,8 @@
 // How much a load test may write before a member acts: by compacting early, interrupting slow
 // readers, or rejecting writes. The numbers come from /metrics where possible, which needs no
 // permission.
+
+import { keyText } from "../../api/observers/accessFields.ts";
 import { compareBytes } from "../../base/bytes.ts";
 import {
   compactionShares,
@@ -8,7 +10,6 @@ import {
   shortShare,
 } from "../../member/store/spaceLimits.ts";
 import type { Message } from "../../protocol/proto/message.ts";
-import { keyText } from "../../server/api/observers/accessFields.ts";
 import { labelValue, type MetricValues } from "../metrics/metricValues.ts";
 import { hasRetentionMin } from "../metrics/retentionMin.ts";
 import type { LimitName } from "./allowance.ts";

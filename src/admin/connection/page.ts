@@ -7,7 +7,7 @@ import type { DialOptions } from "../../net/dial.ts";
 import type { Endpoint } from "../../net/endpoint.ts";
 import { requestTimeoutText } from "../../net/errorText.ts";
 import { httpRequest } from "../../net/httpRequest.ts";
-import { remoteChain } from "../../server/tls/remoteCertificate.ts";
+import { remoteChain } from "../../net/remoteCertificate.ts";
 import { Failure } from "../failure.ts";
 
 const pageBytesMax = 16 << 20;

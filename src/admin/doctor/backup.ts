@@ -4,13 +4,13 @@ import { setTimeout as delay } from "node:timers/promises";
 import { utf8Bytes, utf8Text } from "../../base/bytes.ts";
 import { leaseIdText } from "../../base/text/leaseIdText.ts";
 import { backupLeaseId } from "../../protocol/backupWatch.ts";
+import { inspectPath, type WatcherList } from "../../protocol/inspect/protocol.ts";
 import {
   decodeLeaseTimeToLiveResponse,
   encodeLeaseTimeToLiveRequest,
 } from "../../protocol/proto/leaseCodec.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
-import { inspectPath, type WatcherList } from "../../server/inspect/protocol.ts";
 import type { ClusterConnection } from "../connection/clusterConnection.ts";
 import { Failure } from "../failure.ts";
 import type { CommandText } from "../text/commandText.ts";

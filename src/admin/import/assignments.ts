@@ -1,9 +1,9 @@
 // Parses .env and Java properties files. What other tools would skip or change without notice is
 // rejected or reported here.
 import type { Pair } from "dot-properties";
+import { loadProperties } from "../../base/libraries.ts";
 import { type FilePair, parseFilePair } from "../../client/kv/transfer.ts";
 import { describe } from "../../client/numbers.ts";
-import { loadProperties } from "../../server/libraries.ts";
 import { lineAt, type ParsedFile, withLocation } from "./textFile.ts";
 
 /** A name, and a value in quotes or up to the end of the line. */

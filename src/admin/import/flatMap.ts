@@ -3,9 +3,9 @@
 // parser in batches.
 import type { CST, Scalar } from "yaml";
 import { attempt } from "../../base/attempt.ts";
+import { loadYaml } from "../../base/libraries.ts";
 import { type FilePair, parseFilePair } from "../../client/kv/transfer.ts";
 import { describe } from "../../client/numbers.ts";
-import { loadYaml } from "../../server/libraries.ts";
 import { bufferedMiBMax, lineAt, withLocation } from "./textFile.ts";
 
 const batchCharacters = 1 << 14;

@@ -1,8 +1,8 @@
 // Parses nested YAML or JSON. The path of each value, joined with slashes, becomes its key.
 import type { Alias, Document, Node, YAMLMap } from "yaml";
+import { loadYaml } from "../../base/libraries.ts";
 import { type FilePair, parseFilePair } from "../../client/kv/transfer.ts";
 import { describe } from "../../client/numbers.ts";
-import { loadYaml } from "../../server/libraries.ts";
 import { checkJsonScalar, multipleDocuments, yamlErrorAt } from "./flatMap.ts";
 import { bufferedMiBMax, lineAt, type ParsedFile, withLocation } from "./textFile.ts";
 

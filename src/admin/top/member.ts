@@ -2,8 +2,8 @@
 // has, and its load report if it has one.
 import { utf8Bytes, utf8Text } from "../../base/bytes.ts";
 import { EtcdError, StatusCode } from "../../base/errors.ts";
-import type { LoadRequest, MemberLoad } from "../../server/inspect/loadReport.ts";
-import { inspectPath } from "../../server/inspect/protocol.ts";
+import type { LoadRequest, MemberLoad } from "../../protocol/inspect/loadReport.ts";
+import { inspectPath } from "../../protocol/inspect/protocol.ts";
 import { callMethod, headerOf } from "../connection/callMethod.ts";
 import type { ClusterConnection } from "../connection/clusterConnection.ts";
 import { parseSlowedClients, type SlowedClient } from "../metrics/slowedClients.ts";

@@ -12,7 +12,7 @@ import { dialNode } from "../../client/connection/nodeSocket.ts";
 import { SocketChannel } from "../../client/connection/socketChannel.ts";
 import { parseEndpoint } from "../../net/endpoint.ts";
 import type { DashboardAction } from "../../protocol/faultActions.ts";
-import { type ActiveFaults, inspectPath } from "../../server/inspect/protocol.ts";
+import { type ActiveFaults, inspectPath } from "../../protocol/inspect/protocol.ts";
 import { type Call, type Command, command } from "../command.ts";
 import { loadClusterSettings } from "../connection/clusterSettings.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";

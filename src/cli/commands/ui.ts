@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { badArguments, Failure } from "../../admin/failure.ts";
 import { utf8Bytes } from "../../base/bytes.ts";
 import { EtcdError, errNoLeader } from "../../base/errors.ts";
-import { inspectPath } from "../../server/inspect/protocol.ts";
+import { inspectPath } from "../../protocol/inspect/protocol.ts";
 import { command } from "../command.ts";
 import { DashboardServer } from "../dashboard/dashboardServer.ts";
 import { forwardedMethods } from "../dashboard/forwardedMethods.ts";

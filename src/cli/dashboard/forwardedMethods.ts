@@ -1,17 +1,18 @@
 // The methods of one of the page's WebSockets. Each forwards its call to a member, with the
 // credentials of the command line, which the browser never receives.
-import { utf8Bytes, utf8Text } from "../../base/bytes.ts";
-import { EtcdError, StatusCode } from "../../base/errors.ts";
-import type { Channel } from "../../client/connection/channel.ts";
+
 import {
   type MethodTable,
   noopStreamHandler,
   type StreamMethod,
   type UnaryMethod,
-} from "../../server/api/call.ts";
-import { dashboardPaths } from "../../server/api/dashboardPaths.ts";
-import { type Hello, inspectPath } from "../../server/inspect/protocol.ts";
-import type { Id } from "../../server/inspect/scene.ts";
+} from "../../api/call.ts";
+import { dashboardPaths } from "../../api/dashboardPaths.ts";
+import { utf8Bytes, utf8Text } from "../../base/bytes.ts";
+import { EtcdError, StatusCode } from "../../base/errors.ts";
+import type { Channel } from "../../client/connection/channel.ts";
+import { type Hello, inspectPath } from "../../protocol/inspect/protocol.ts";
+import type { Id } from "../../protocol/inspect/scene.ts";
 import type { MemberLocator } from "./memberLocator.ts";
 
 const errReadOnly = new EtcdError(

@@ -1,6 +1,6 @@
 // What a server flag has in addition to other flags, and the shorthands that define one.
 import type { Overrides } from "../../base/withDefaults.ts";
-import type { ServerSettings } from "../../server/host/settings.ts";
+import type { ServerSettings } from "../../server/settings.ts";
 import type { Flag } from "./flag.ts";
 
 export interface ServerFlag extends Flag {

@@ -5,8 +5,8 @@ import { createServer as createHttpServer } from "node:http";
 import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import { pipeline } from "node:stream";
+import { parseAddress } from "../../net/address.ts";
 import type { ClientListeners } from "../../server/host/control.ts";
-import { parseAddress } from "../../server/host/listeners/address.ts";
 
 /**
  * The Host header of the check. No web page can have this name, so --host-whitelist may admit it.

@@ -4,7 +4,7 @@ import { selectBcryptCost } from "../../base/bcryptCost.ts";
 import { ConfigError } from "../../base/configError.ts";
 import { jwtMethods } from "../../base/jwtMethods.ts";
 import { parseDuration } from "../../base/time/duration.ts";
-import type { AuthSettings, JwtSettings } from "../../server/host/settings.ts";
+import type { AuthSettings, JwtSettings } from "../../server/settings.ts";
 import type { Settings } from "./settings.ts";
 
 const jwtTtlDefault = "5m";

@@ -4,7 +4,7 @@ import { openFilesMax } from "../../base/system.ts";
 import { ClusterTracker } from "../../gateway/follow/clusterTracker.ts";
 import { Gateway } from "../../gateway/gateway.ts";
 import { isWildcard, parseUpstream } from "../../gateway/upstreams.ts";
-import { type Address, addressText } from "../../server/host/listeners/address.ts";
+import { type Address, addressText } from "../../net/address.ts";
 
 const retryDelayMs = 60_000;
 

@@ -2,7 +2,7 @@
 
 import { attempt } from "../../base/attempt.ts";
 import { ConfigError } from "../../base/configError.ts";
-import type { LogOutputs, LogRotation, LogTarget } from "../../server/logging/outputs.ts";
+import type { LogOutputs, LogRotation, LogTarget } from "../../telemetry/outputs.ts";
 import { isRecord } from "./configFile.ts";
 import type { Settings } from "./settings.ts";
 

@@ -1,7 +1,7 @@
 // Reads etcd's flags for distributed tracing.
 
-import { parseAddress } from "../../server/host/listeners/address.ts";
-import type { TracingSettings } from "../../server/tracing/traceRecord.ts";
+import { parseAddress } from "../../net/address.ts";
+import type { TracingSettings } from "../../server/settings.ts";
 import type { Settings } from "./settings.ts";
 
 export function readTracing(settings: Settings): TracingSettings | undefined {

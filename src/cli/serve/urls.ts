@@ -1,10 +1,10 @@
 // URLs in etcd's flags: a scheme and host:port. Advertised peer URLs may also have a path.
 
+import { isPublishedTunnel, withoutPath } from "../../api/peerUrls.ts";
 import { ConfigError } from "../../base/configError.ts";
+import { type Address, parseAddress } from "../../net/address.ts";
 import { tunnelPrefix } from "../../net/tunnelUrl.ts";
-import { isPublishedTunnel, withoutPath } from "../../server/api/peerUrls.ts";
-import { type Address, parseAddress } from "../../server/host/listeners/address.ts";
-import { parseUnixUrl } from "../../server/peers/unixSocket.ts";
+import { parseUnixUrl } from "../../net/unixSocket.ts";
 
 const schemes = ["http", "https", "ws", "wss"] as const;
 

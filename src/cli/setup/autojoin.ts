@@ -2,8 +2,7 @@
 // cluster, and then runs `join` or `init` (docs/guide/containers.md).
 import { setTimeout as sleep } from "node:timers/promises";
 import { exitOnSignal } from "../../cluster/shutdownSignals.ts";
-import { errorReason } from "../../server/enrollment/protocol.ts";
-import { RepeatedWarning } from "../../server/logging/repeatedWarning.ts";
+import { errorReason } from "../../pki/protocol.ts";
 import { exportBundle } from "../../setup/authorityBundle.ts";
 import { recordCluster } from "../../setup/autojoin/clusterRecord.ts";
 import { type Container, nextStep, readContainerState } from "../../setup/autojoin/nextStep.ts";
@@ -12,6 +11,7 @@ import { Resizer } from "../../setup/autojoin/resizer.ts";
 import { tokenSource } from "../../setup/autojoin/tokenSource.ts";
 import { checkNotMoved, discardRemoved } from "../../setup/autojoin/volume.ts";
 import type { LocalMember } from "../../setup/localMember.ts";
+import { RepeatedWarning } from "../../telemetry/repeatedWarning.ts";
 import { usageError } from "../flags/serverSyntax.ts";
 import type { ServerCommand } from "../serve/command.ts";
 import { printInfo, printWarning } from "../serve/print.ts";

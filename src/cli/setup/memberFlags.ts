@@ -1,7 +1,7 @@
 // Derives the configuration to store from the flags of `init` and `join`.
 
 import { resolve } from "node:path";
-import { parseAddress } from "../../server/host/listeners/address.ts";
+import { parseAddress } from "../../net/address.ts";
 import { httpsUrl, listenHost, parseHost } from "../../setup/hostName.ts";
 import type { Flags, MemberConfig } from "../../setup/setupRecord.ts";
 import { type FlagName, flagEntries, flagNames } from "../flags/flagName.ts";

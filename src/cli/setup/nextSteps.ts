@@ -7,7 +7,7 @@ import { isLoopback } from "../../base/loopback.ts";
 import { shellWord } from "../../base/text/shellWord.ts";
 import { listenOn } from "../../net/listen.ts";
 import { isTunnelUrl } from "../../net/tunnelUrl.ts";
-import { errorReason, fieldsOf, type Json, listOf } from "../../server/enrollment/protocol.ts";
+import { errorReason, fieldsOf, type Json, listOf } from "../../pki/protocol.ts";
 import { parseHost } from "../../setup/hostName.ts";
 import type { LocalMember } from "../../setup/localMember.ts";
 import { findHostMember } from "../connection/target.ts";

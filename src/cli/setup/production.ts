@@ -3,9 +3,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { StartError } from "../../base/startError.ts";
 import { shellWord } from "../../base/text/shellWord.ts";
-import { errorReason, fieldsOf, listOf } from "../../server/enrollment/protocol.ts";
-import { RepeatedWarning } from "../../server/logging/repeatedWarning.ts";
+import { errorReason, fieldsOf, listOf } from "../../pki/protocol.ts";
 import type { LocalMember } from "../../setup/localMember.ts";
+import { RepeatedWarning } from "../../telemetry/repeatedWarning.ts";
 import { splitCommaList } from "../flags/values.ts";
 import { printInfo, printWarning } from "../serve/print.ts";
 import { parseServerUrl } from "../serve/urls.ts";

@@ -9,8 +9,8 @@ import {
 import { Failure } from "../../admin/failure.ts";
 import { utf8Text } from "../../base/bytes.ts";
 import { EtcdError, StatusCode } from "../../base/errors.ts";
+import { type Json, parseFields } from "../../pki/protocol.ts";
 import { type CredentialsMethod, credentialsPath } from "../../protocol/credentials.ts";
-import { type Json, parseFields } from "../../server/enrollment/protocol.ts";
 import {
   type Obtained,
   obtainCredentials,

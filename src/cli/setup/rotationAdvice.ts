@@ -1,5 +1,5 @@
 // The advice to rotate the CAs after a member of a cluster from `init` is removed.
-import { CertificateFileError, readCertificates } from "../../server/tls/certificateFiles.ts";
+import { CertificateFileError, readCertificates } from "../../net/certificateFiles.ts";
 
 export const rotationAdvice = `The removed member had the cluster's CA keys. If its disk or a backup of it may
 be read by others, run this on a remaining member's host:

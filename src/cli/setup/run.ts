@@ -4,14 +4,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { isError } from "../../base/builtins.ts";
 import { StartError } from "../../base/startError.ts";
 import { isSecured } from "../../cluster/securedDirectory.ts";
-import { EnrollmentError, errorReason } from "../../server/enrollment/protocol.ts";
-import {
-  hashSecret,
-  parseRecords,
-  tokenId,
-  tokenState,
-} from "../../server/enrollment/tokenStore.ts";
-import { CertificateFileError } from "../../server/tls/certificateFiles.ts";
+import { CertificateFileError } from "../../net/certificateFiles.ts";
+import { EnrollmentError, errorReason } from "../../pki/protocol.ts";
+import { hashSecret, parseRecords, tokenId, tokenState } from "../../pki/tokenStore.ts";
 import { parseToken, redactTokens } from "../../setup/joinToken.ts";
 import { LocalMember } from "../../setup/localMember.ts";
 import { isFinal } from "../../setup/request.ts";

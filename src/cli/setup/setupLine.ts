@@ -1,5 +1,5 @@
 // Parses the command line of a setup command, whose operands may stand between its flags.
-import { yearMs } from "../../server/tls/issue.ts";
+import { yearMs } from "../../pki/issue.ts";
 import type { FlagName } from "../flags/flagName.ts";
 import { parseLine, splitOperands, usageError } from "../flags/serverSyntax.ts";
 import { flagsOfCommand } from "../serve/commandFlags.ts";

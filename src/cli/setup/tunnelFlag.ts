@@ -1,8 +1,9 @@
 // Converts the value of --tunnel to the URL that the member publishes.
+
+import { isPublishedTunnel } from "../../api/peerUrls.ts";
+import { addressText } from "../../net/address.ts";
 import { hostOf, portOf, usesTls } from "../../net/proxyRules.ts";
 import { tunnelPrefix } from "../../net/tunnelUrl.ts";
-import { isPublishedTunnel } from "../../server/api/peerUrls.ts";
-import { addressText } from "../../server/host/listeners/address.ts";
 import { parseHost } from "../../setup/hostName.ts";
 import { usageError } from "../flags/serverSyntax.ts";
 import type { Settings } from "../serve/settings.ts";

@@ -1,10 +1,10 @@
 // One update of `top` as JSON, for scripts.
 
 import { hexId } from "../../admin/text/goText.ts";
+import { keyText } from "../../api/observers/accessFields.ts";
 import { fromLatin1 } from "../../base/bytes.ts";
 import { maxOf } from "../../base/collections/extremes.ts";
 import type { Interval } from "../../base/collections/rangeTree.ts";
-import { keyText } from "../../server/api/observers/accessFields.ts";
 import { sortedLoad } from "./loadScreen.ts";
 import type { Row, View } from "./screen.ts";
 

@@ -6,7 +6,7 @@ import { fromLatin1 } from "../../base/bytes.ts";
 import { withPrefix } from "../../base/collections/intervals.ts";
 import type { Interval } from "../../base/collections/rangeTree.ts";
 import { sizeText } from "../../base/text/sizeText.ts";
-import type { ClusterLoad, Load } from "../../server/inspect/loadReport.ts";
+import type { ClusterLoad, Load } from "../../protocol/inspect/loadReport.ts";
 import type { Table } from "../output/report.ts";
 
 /** The maximum number of rows in a table, if the terminal has space for them. */

@@ -8,7 +8,7 @@ import type { Trend } from "../../admin/top/samples.ts";
 import { maxOf } from "../../base/collections/extremes.ts";
 import { sizeText } from "../../base/text/sizeText.ts";
 import { durationText } from "../../base/time/duration.ts";
-import type { ClusterLoad } from "../../server/inspect/loadReport.ts";
+import type { ClusterLoad } from "../../protocol/inspect/loadReport.ts";
 import { loadLines, loadOrders, type Size, sortedLoad } from "./loadScreen.ts";
 
 interface ReachableRow {

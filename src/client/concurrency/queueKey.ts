@@ -10,7 +10,7 @@
 // 3. A call that fails deletes only a key that this process created and no longer uses.
 // 4. A call whose key was written while it waited writes it again once it is the first.
 //
-// The members recognize these transactions by their form; see server/api/locks/claim.ts.
+// The members recognize these transactions by their form; see api/locks/claim.ts.
 import { unreachable } from "../../base/assert.ts";
 import { equalBytes, toLatin1 } from "../../base/bytes.ts";
 import { errLeaseNotFound } from "../../base/errors.ts";

@@ -1,13 +1,14 @@
 // Dedicated endpoints for one client, through which faults reach that client and no other. Each
 // member serves its endpoint in its own thread (server/host/listeners/memberProxy.ts).
+
 import { Client } from "../../client/client.ts";
 import { type ConnectOptions, openChannel } from "../../client/connect.ts";
 import { asUser } from "../../client/connection/authChannel.ts";
 import type { BatchChannel } from "../../client/connection/batchChannel.ts";
 import type { Credentials } from "../../client/connection/channel.ts";
-import type { ProxyCommand, ProxyConditions } from "../../server/faultProxy/protocol.ts";
-import { addressText } from "../../server/host/listeners/address.ts";
-import type { LinkConditions } from "../../server/peers/slowLink.ts";
+import { addressText } from "../../net/address.ts";
+import type { ProxyCommand, ProxyConditions } from "../../protocol/faultProxy.ts";
+import type { LinkConditions } from "../../protocol/linkConditions.ts";
 import { whileHeld } from "../heldProcess.ts";
 import type { Supervisor } from "../supervisor.ts";
 import { noConditionsError, parseLinkConditions } from "./faultOptions.ts";

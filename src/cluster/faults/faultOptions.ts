@@ -1,7 +1,8 @@
 // Validates the durations and delays of injected faults.
+
 import { checkBound, describe } from "../../client/numbers.ts";
 import { type OptionsOf, rejectUnknownOptions } from "../../client/unknownOptions.ts";
-import type { LinkConditions } from "../../server/peers/slowLink.ts";
+import type { LinkConditions } from "../../protocol/linkConditions.ts";
 
 /** The longest duration of a pause, a delay or a period. */
 export const pauseMsMax = 60_000;

@@ -1,6 +1,7 @@
 // The faults of the links between the members of one process.
+
 import { quietTimer } from "../../client/platform.ts";
-import type { LinkConditions } from "../../server/peers/slowLink.ts";
+import type { LinkConditions } from "../../protocol/linkConditions.ts";
 import type { Supervisor } from "../supervisor.ts";
 
 /** One direction of the link between two members. */

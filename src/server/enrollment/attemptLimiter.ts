@@ -1,6 +1,6 @@
 // Limits the join attempts with invalid tokens, per remote address.
 import type { Clock } from "../../base/ports.ts";
-import { EnrollmentError, Status } from "./protocol.ts";
+import { EnrollmentError, Status } from "../../pki/protocol.ts";
 
 export const attemptsMax = 10;
 export const attemptWindowMs = 60_000;

@@ -12,6 +12,19 @@ import {
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import type { Log } from "../../base/ports.ts";
 import type { MemberService } from "../../member/service.ts";
+import type { CertificatePair } from "../../net/certificateFiles.ts";
+import { commonNameIn } from "../../net/remoteCertificate.ts";
+import {
+  familyOf,
+  hostsFor,
+  isClientName,
+  originsFrom,
+  serialOf,
+} from "../../pki/clientCertificate.ts";
+import { certify, yearMs } from "../../pki/issue.ts";
+import type { PkiDirectory } from "../../pki/pkiDirectory.ts";
+import { EnrollmentError, type Json, Status, textField } from "../../pki/protocol.ts";
+import { issueTimeMs, type Rotation } from "../../pki/trustState.ts";
 import {
   type ClientTerms,
   expiresMsOf,
@@ -19,13 +32,6 @@ import {
   parseClientTerms,
 } from "../../protocol/clientTerms.ts";
 import { provenBytes } from "../../protocol/credentials.ts";
-import type { CertificatePair } from "../tls/certificateFiles.ts";
-import { certify, yearMs } from "../tls/issue.ts";
-import { commonNameIn } from "../tls/remoteCertificate.ts";
-import { familyOf, hostsFor, isClientName, originsFrom, serialOf } from "./clientCertificate.ts";
-import type { PkiDirectory } from "./pkiDirectory.ts";
-import { EnrollmentError, type Json, Status, textField } from "./protocol.ts";
-import { issueTimeMs, type Rotation } from "./trustState.ts";
 import { certificateRecordsMax, type TrustStore } from "./trustStore.ts";
 
 /**

@@ -1,16 +1,14 @@
 // Authorizes and serves the methods of protocol/credentials.ts.
 import type { X509Certificate } from "node:crypto";
 import { TLSSocket } from "node:tls";
+import { errDeletionIncomplete, type RevokeUser } from "../../api/auth/auth.ts";
+import type { MethodTable, UnaryCall, UnaryMethod } from "../../api/call.ts";
 import { unreachable } from "../../base/assert.ts";
 import { utf8Text } from "../../base/bytes.ts";
 import { EtcdError, StatusCode } from "../../base/errors.ts";
 import type { MemberService } from "../../member/service.ts";
-import { type CredentialsMethod, credentialsPath } from "../../protocol/credentials.ts";
-import { errDeletionIncomplete, type RevokeUser } from "../api/auth/auth.ts";
-import type { MethodTable, UnaryCall, UnaryMethod } from "../api/call.ts";
-import { remoteCertificate, remoteFields } from "../tls/remoteCertificate.ts";
-import { familyOf } from "./clientCertificate.ts";
-import type { ClientIssuer, RemoteCaller } from "./clientIssuer.ts";
+import { remoteCertificate, remoteFields } from "../../net/remoteCertificate.ts";
+import { familyOf } from "../../pki/clientCertificate.ts";
 import {
   EnrollmentError,
   errorReason,
@@ -19,7 +17,9 @@ import {
   parseFields,
   Status,
   textField,
-} from "./protocol.ts";
+} from "../../pki/protocol.ts";
+import { type CredentialsMethod, credentialsPath } from "../../protocol/credentials.ts";
+import type { ClientIssuer, RemoteCaller } from "./clientIssuer.ts";
 import { RequestQueue } from "./requestQueue.ts";
 import type { TrustController } from "./trustController.ts";
 

@@ -1,7 +1,13 @@
 // Finds the users that lose access soon, because a certificate expires or its CA is retired.
+
+import { familyOf } from "../../pki/clientCertificate.ts";
+import {
+  type CertificateRecord,
+  markRevokedNames,
+  Phase,
+  type TrustState,
+} from "../../pki/trustState.ts";
 import type { AuthState } from "../../state/auth/authState.ts";
-import { familyOf } from "./clientCertificate.ts";
-import { type CertificateRecord, markRevokedNames, Phase, type TrustState } from "./trustState.ts";
 
 const warningMsMax = 30 * 86_400_000;
 /** A shorter lifetime is deliberate, so its end causes no warning. */

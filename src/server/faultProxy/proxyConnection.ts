@@ -1,7 +1,7 @@
 // Relays the bytes of one client connection, with injected faults. TLS passes through unchanged.
 import type { Socket } from "node:net";
+import type { ProxyConditions } from "../../protocol/faultProxy.ts";
 import { SlowLink } from "../peers/slowLink.ts";
-import type { ProxyConditions } from "./protocol.ts";
 
 /** A sender is not read while more than this is in transit. */
 const transitBytesMax = 1 << 20;

@@ -1,5 +1,8 @@
 // The methods that a client proxy serves. They report applied writes before the response is sent,
 // and list the proxy's URLs as those of the members.
+
+import type { MethodTable, PartReceiver, StreamedParts, UnaryCall } from "../../api/call.ts";
+import { UnaryWrapper } from "../../api/callWrappers.ts";
 import { joinBytes } from "../../base/bytes.ts";
 import { pathsWhere } from "../../protocol/methods.ts";
 import {
@@ -11,8 +14,6 @@ import { encodeHeaderIds } from "../../protocol/proto/encodeResponses.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
 import type { TxnResponse } from "../../protocol/proto/responses.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
-import type { MethodTable, PartReceiver, StreamedParts, UnaryCall } from "../api/call.ts";
-import { UnaryWrapper } from "../api/callWrappers.ts";
 
 export interface ProxyHooks {
   /** Whether the response to a write that arrives now may be lost. */

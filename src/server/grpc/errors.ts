@@ -1,6 +1,7 @@
 // Errors of the gRPC layer itself, with the codes and texts of grpc-go that etcd's clients know.
+
+import type { MethodTable } from "../../api/call.ts";
 import { EtcdError, errServiceNotServed, errUnknownMethod, StatusCode } from "../../base/errors.ts";
-import type { MethodTable } from "../api/call.ts";
 
 const { internal, invalidArgument, resourceExhausted, unimplemented } = StatusCode;
 

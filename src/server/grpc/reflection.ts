@@ -1,12 +1,12 @@
 // gRPC server reflection (v1 and v1alpha), by which tools such as grpcurl discover the services.
 
+import { type MethodTable, noopStreamHandler, type StreamMethod } from "../../api/call.ts";
 import { errMalformed, StatusCode } from "../../base/errors.ts";
 import { methodProperties } from "../../protocol/methods.ts";
 import { descriptorFiles, type FileDescriptor } from "../../protocol/proto/descriptors.ts";
 import { Malformed, Reader } from "../../protocol/proto/reader.ts";
 import { bytes, integer, message, repeated, string } from "../../protocol/proto/schema.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
-import { type MethodTable, noopStreamHandler, type StreamMethod } from "../api/call.ts";
 
 /** Both versions use the same messages. */
 const reflectionPaths = [...methodProperties.keys()].filter((path) =>

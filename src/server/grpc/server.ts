@@ -1,5 +1,7 @@
 // gRPC on top of our HTTP/2 server: checks request heads and passes calls to their methods.
 
+import type { MethodTable, StreamMethod, UnaryMethod } from "../../api/call.ts";
+import { SessionWrites } from "../../api/sessionWrites.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import { type Log, silentLog } from "../../base/ports.ts";
 import type { NamedSessions } from "../../member/ordering/namedSessions.ts";
@@ -17,9 +19,7 @@ import {
   sessionHeader,
   sessionNameLengthMax,
 } from "../../protocol/ordering/fence.ts";
-import type { MethodTable, StreamMethod, UnaryMethod } from "../api/call.ts";
-import { SessionWrites } from "../api/sessionWrites.ts";
-import { findProxyHeader } from "../http/clientCertificate.ts";
+import { findProxyHeader } from "../tls/clientCertificate.ts";
 import { DeadlineWheel, parseTimeoutMs } from "./deadlines.ts";
 import {
   errContentType,

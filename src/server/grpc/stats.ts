@@ -1,11 +1,11 @@
 // Counts calls by method and outcome, at the cost of a few additions per call. All methods of etcd
 // are reported from the start with zeros, as etcd does.
 
+import type { StreamedParts } from "../../api/call.ts";
 import { Histogram } from "../../base/collections/histogram.ts";
 import { StatusCode } from "../../base/errors.ts";
 import { isFiniteMethod } from "../../protocol/methods.ts";
 import { type MethodDescriptor, methodDescriptors } from "../../protocol/proto/descriptors.ts";
-import type { StreamedParts } from "../api/call.ts";
 
 const statusCodes = 17;
 /** At most this many values of the client's version header get their own series. */

@@ -1,9 +1,10 @@
 // Sends a response whose end is read as the client receives it
-// (server/api/reads/streamedResponse.ts).
+// (api/reads/streamedResponse.ts).
+
+import type { PartReceiver, StreamedParts } from "../../api/call.ts";
 import { emptyBytes } from "../../base/bytes.ts";
 import { ErrorCode } from "../../protocol/http2/frames.ts";
 import type { Http2Stream, StreamReceiver } from "../../protocol/http2/stream.ts";
-import type { PartReceiver, StreamedParts } from "../api/call.ts";
 
 /** The next part is read when at most this much is unsent. */
 const backlogBytesLow = 64 << 10;

@@ -2,6 +2,8 @@
 // pool, so that they never block this thread. The waiting lines are written as one batch, which is
 // retried until the target accepts it. Lines are dropped and counted only above `waitingCharsMax`.
 import { setTimeout as sleep } from "node:timers/promises";
+import { fieldValuesMax, keyText } from "../../api/observers/accessFields.ts";
+import type { AccessLog } from "../../api/observers/accessLog.ts";
 import type { LeaseId } from "../../base/brand.ts";
 import { errorCode, errorMessage } from "../../base/builtins.ts";
 import { fromLatin1 } from "../../base/bytes.ts";
@@ -9,11 +11,9 @@ import type { Clock, Log } from "../../base/ports.ts";
 import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
 import { StartError } from "../../base/startError.ts";
 import { escapeLine } from "../../base/text/controlCharacters.ts";
-import { fieldValuesMax, keyText } from "../api/observers/accessFields.ts";
-import type { AccessLog } from "../api/observers/accessLog.ts";
-import { type AsyncOutput, createLogOutput, RotatedFile } from "../logging/logFile.ts";
-import { onLogReopen } from "../logging/reopen.ts";
-import type { AccessLogSettings } from "./settings.ts";
+import { type AsyncOutput, createLogOutput, RotatedFile } from "../../telemetry/logFile.ts";
+import { onLogReopen } from "../../telemetry/reopen.ts";
+import type { AccessLogSettings } from "../settings.ts";
 
 /** The limit of characters that wait for the disk or for the reader of a pipe. */
 const waitingCharsMax = 16 << 20;

@@ -1,17 +1,17 @@
 // Authentication of this member's users: its thread for password hashes, and its tokens.
 
 import { readFileSync } from "node:fs";
+import { JwtTokens } from "../../api/auth/jwtTokens.ts";
+import { SimpleTokens } from "../../api/auth/simpleTokens.ts";
+import type { AuthOptions } from "../../api/methods.ts";
 import { bcryptCostDefault, selectBcryptCost } from "../../base/bcryptCost.ts";
 import { errorMessage } from "../../base/builtins.ts";
 import { namingFile } from "../../base/fileError.ts";
 import { fullMemoryLimits } from "../../base/memory/memoryLimits.ts";
 import type { Log } from "../../base/ports.ts";
 import { StartError } from "../../base/startError.ts";
-import { JwtTokens } from "../api/auth/jwtTokens.ts";
-import { SimpleTokens } from "../api/auth/simpleTokens.ts";
-import type { AuthOptions } from "../api/methods.ts";
+import type { AuthSettings, JwtSettings } from "../settings.ts";
 import { PasswordPool, threadsMaxDefault } from "./passwordPool.ts";
-import type { AuthSettings, JwtSettings } from "./settings.ts";
 
 /** @throws {StartError} for unusable key files. */
 export function createAuthOptions(

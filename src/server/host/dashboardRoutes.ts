@@ -1,13 +1,14 @@
 // The routes of the dashboard. Their code is loaded at the first request, not at startup.
+
+import type { MethodTable, StreamHandler, UnaryCall } from "../../api/call.ts";
+import { activityPath, dashboardFiles, dashboardPaths } from "../../api/dashboardPaths.ts";
 import { EtcdError, errTooManyRequests, StatusCode } from "../../base/errors.ts";
 import type { Log } from "../../base/ports.ts";
 import type { DashboardAction } from "../../protocol/faultActions.ts";
-import type { MethodTable, StreamHandler, UnaryCall } from "../api/call.ts";
-import { activityPath, dashboardFiles, dashboardPaths } from "../api/dashboardPaths.ts";
+import type { ActiveFaults } from "../../protocol/inspect/protocol.ts";
 import type { UpgradeHandler } from "../http/http1.ts";
 import type { Page } from "../http/server.ts";
 import { reject } from "../http/webSockets.ts";
-import type { ActiveFaults } from "../inspect/protocol.ts";
 import type { Site, SiteParts } from "../inspect/site.ts";
 import type { ClientSocketServer } from "../listener/clientSocketServer.ts";
 import type { ActionOutcome, FromMember } from "./control.ts";

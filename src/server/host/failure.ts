@@ -4,13 +4,13 @@ import { StartError } from "../../base/startError.ts";
 import { ExcludedError } from "../../member/agreement/handshakes.ts";
 import { NotForcedError } from "../../member/membership/forceAlone.ts";
 import { DataDifferError } from "../../member/store/dataChecks.ts";
+import { BindError } from "../../net/bindError.ts";
 import { RestoreMismatchError } from "../../state/apply/restoredState.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import { EngineFault } from "../../storage/engineFault.ts";
 import { remedies } from "../../storage/remedies.ts";
 import { LogFault } from "../../storage/wal/log.ts";
 import type { MemberThreadData } from "./control.ts";
-import { BindError } from "./listeners/bindError.ts";
 
 /**
  * Errors that do not concern this member, such as a port in use or a package that does not load.

@@ -4,6 +4,7 @@
 import { createHmac, randomBytes } from "node:crypto";
 import { availableParallelism } from "node:os";
 import { Piscina } from "piscina";
+import type { PasswordCheck, Passwords, Requester } from "../../api/auth/passwords.ts";
 import { hostOfAddress } from "../../base/addressOf.ts";
 import { FairQueue } from "../../base/collections/fairQueue.ts";
 import {
@@ -15,7 +16,6 @@ import {
 import { systemClock } from "../../base/system.ts";
 import { workerFile } from "../../base/workerFile.ts";
 import { clientOf } from "../../member/requester.ts";
-import type { PasswordCheck, Passwords, Requester } from "../api/auth/passwords.ts";
 
 export interface HashTask {
   readonly password: string;

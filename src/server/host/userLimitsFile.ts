@@ -1,12 +1,12 @@
 // Reads the file of --user-limits-file, and reads it again when it changes.
 import { readFileSync, statSync, unwatchFile, watchFile } from "node:fs";
+import type { UserLimits } from "../../api/auth/userLimits.ts";
 import { errorMessage } from "../../base/builtins.ts";
 import { fileErrorReason } from "../../base/fileError.ts";
 import type { Log } from "../../base/ports.ts";
 import { StartError } from "../../base/startError.ts";
 import { decodeText } from "../../base/text/text.ts";
 import type { UserLimit } from "../../state/config/clusterConfig.ts";
-import type { UserLimits } from "../api/auth/userLimits.ts";
 
 const fileBytesMax = 1 << 20;
 const pollMs = 1_000;

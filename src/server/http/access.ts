@@ -1,5 +1,5 @@
 // The HTTP API's rules for Host names, against DNS rebinding (CVE-2018-1099), and for page origins.
-import { isFromOtherPage } from "./clientCertificate.ts";
+import { isFromOtherPage } from "../tls/clientCertificate.ts";
 import type { Fields, HttpRequest } from "./exchange.ts";
 import { isOwnOrigin, type OwnNames, type PageRequest } from "./ownOrigin.ts";
 

@@ -1,6 +1,6 @@
 // Sends a long response as JSON: one part per turn, as fast as the client reads. The complete text
 // never exists in memory, and sent parts are released.
-import type { PartReceiver, StreamedParts } from "../api/call.ts";
+import type { PartReceiver, StreamedParts } from "../../api/call.ts";
 import type { Deadline, DeadlineWheel, Expiring } from "../grpc/deadlines.ts";
 import { type HttpReply, responseFields } from "./exchange.ts";
 import type { JsonParts } from "./jsonWriter.ts";

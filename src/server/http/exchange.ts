@@ -1,6 +1,7 @@
 // A request and its response as the HTTP API sees them, for any version of HTTP.
+
+import type { CallMetadata } from "../../api/call.ts";
 import type { CapacityWaiter } from "../../protocol/memory/responseQueue.ts";
-import type { CallMetadata } from "../api/call.ts";
 
 export interface HttpRequest {
   readonly method: string;

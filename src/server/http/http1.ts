@@ -7,8 +7,8 @@ import { addressOf } from "../../base/addressOf.ts";
 import { joinStreams } from "../../net/joinStreams.ts";
 import { immediateBytesMax } from "../../protocol/http2/limits.ts";
 import type { CapacityWaiter } from "../../protocol/memory/responseQueue.ts";
+import { certificateUsers } from "../tls/clientCertificate.ts";
 import { corsFields, disallowedHost, hasDisallowedOrigin } from "./access.ts";
-import { certificateUsers } from "./clientCertificate.ts";
 import { badRequest } from "./errors.ts";
 import {
   type Fields,

@@ -1,8 +1,8 @@
 // The routes of the JSON API.
 
+import type { MethodTable, StreamMethod, UnaryMethod } from "../../api/call.ts";
 import { methodProperties } from "../../protocol/methods.ts";
 import { findMethod, type MethodDescriptor } from "../../protocol/proto/descriptors.ts";
-import type { MethodTable, StreamMethod, UnaryMethod } from "../api/call.ts";
 
 /** The gRPC method for each HTTP path. */
 export const jsonPaths: ReadonlyMap<string, string> = new Map(

@@ -1,9 +1,9 @@
 // The HTTP API: responds to every request that is not gRPC, on any kind of connection.
 
+import type { MethodTable } from "../../api/call.ts";
 import { errDeadlineExceeded, errUnknownMethod } from "../../base/errors.ts";
 import { systemTimers, type Timers } from "../../protocol/http2/timers.ts";
 import { isFiniteMethod } from "../../protocol/methods.ts";
-import type { MethodTable } from "../api/call.ts";
 import { DeadlineWheel, parseTimeoutMs } from "../grpc/deadlines.ts";
 import { GrpcStats } from "../grpc/stats.ts";
 import {

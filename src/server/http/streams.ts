@@ -1,6 +1,12 @@
 // Streaming calls over HTTP. The body is a sequence of JSON messages; the response has one line for
 // each message of the method, or server-sent events if the client accepts them.
 
+import {
+  type StreamCall,
+  type StreamHandler,
+  type StreamMethod,
+  singlePartBytesMax,
+} from "../../api/call.ts";
 import { asBuffer, copyBytes, totalBytes } from "../../base/bytes.ts";
 import {
   EtcdError,
@@ -10,12 +16,6 @@ import {
   StatusCode,
 } from "../../base/errors.ts";
 import { MessageParts } from "../../base/memory/partCompactor.ts";
-import {
-  type StreamCall,
-  type StreamHandler,
-  type StreamMethod,
-  singlePartBytesMax,
-} from "../api/call.ts";
 import type { Deadline, Expiring } from "../grpc/deadlines.ts";
 import {
   errBodyBacklog,

@@ -1,6 +1,12 @@
 // One unary call over JSON: converted to the message that gRPC would carry, and answered by the
 // same method.
 
+import {
+  type StreamedParts,
+  singlePartBytesMax,
+  type UnaryCall,
+  type UnaryMethod,
+} from "../../api/call.ts";
 import { totalBytes } from "../../base/bytes.ts";
 import {
   EtcdError,
@@ -12,12 +18,6 @@ import {
 } from "../../base/errors.ts";
 import type { CapacityWaiter } from "../../protocol/memory/responseQueue.ts";
 import type { MessageDescriptor, MethodDescriptor } from "../../protocol/proto/descriptors.ts";
-import {
-  type StreamedParts,
-  singlePartBytesMax,
-  type UnaryCall,
-  type UnaryMethod,
-} from "../api/call.ts";
 import type { Deadline, Expiring } from "../grpc/deadlines.ts";
 import type { MethodStats } from "../grpc/stats.ts";
 import { ChunkedResponse } from "./chunkedResponse.ts";

@@ -1,6 +1,7 @@
 // Streams a member's activity as samples of bounded size at a fixed interval, regardless of load.
 // Without a reader there is no timer and no observer.
 
+import type { StreamCall, StreamHandler } from "../../api/call.ts";
 import { sliceToLatin1, utf8Bytes } from "../../base/bytes.ts";
 import type { Histogram } from "../../base/collections/histogram.ts";
 import { type EtcdError, errTooManyRequests } from "../../base/errors.ts";
@@ -10,11 +11,15 @@ import { differingParts } from "../../member/agreement/stateChecks.ts";
 import type { Member } from "../../member/member.ts";
 import type { PeerLink } from "../../member/peer/link.ts";
 import { clientOf } from "../../member/requester.ts";
+import {
+  type ActivitySample,
+  type KeyChange,
+  type Sum,
+  sampleMs,
+} from "../../protocol/inspect/protocol.ts";
 import type { Access } from "../../state/auth/access.ts";
 import { isTombstone, StoredHead } from "../../state/mvcc/rows/row.ts";
-import type { StreamCall, StreamHandler } from "../api/call.ts";
 import { buildRaftView, Probe } from "./probe.ts";
-import { type ActivitySample, type KeyChange, type Sum, sampleMs } from "./protocol.ts";
 
 /** The limit of open dashboards per member. Beyond it, the client with the most loses one. */
 export const readersMax = 64;

@@ -3,10 +3,15 @@
 import { asBuffer, emptyBytes, fromLatin1 } from "../../base/bytes.ts";
 import { clip, laterKey, withPrefix } from "../../base/collections/intervals.ts";
 import type { Interval } from "../../base/collections/rangeTree.ts";
+import type {
+  KeyEntry,
+  KeyRevision,
+  RequestOf,
+  ResponseOf,
+} from "../../protocol/inspect/protocol.ts";
 import { rowValue } from "../../protocol/proto/row.ts";
 import type { KeyVersion } from "../../state/mvcc/index/keyHistory.ts";
 import type { KeyBounds } from "../../state/mvcc/index/sortedKeys.ts";
-import type { KeyEntry, KeyRevision, RequestOf, ResponseOf } from "./protocol.ts";
 import type { QueryContext } from "./view.ts";
 
 /** The keys and folders directly below a prefix. The keys within a folder are skipped, not read. */

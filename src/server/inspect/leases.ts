@@ -1,8 +1,8 @@
 // Lists leases, and finds the locks and elections for which their keys are queued.
 
 import { withPrefix } from "../../base/collections/intervals.ts";
+import type { LeaseEntry, RequestOf, ResponseOf } from "../../protocol/inspect/protocol.ts";
 import type { GrantedLease } from "../../state/lease/lessor.ts";
-import type { LeaseEntry, RequestOf, ResponseOf } from "./protocol.ts";
 import type { QueryContext } from "./view.ts";
 
 const shownKeysMax = 20;

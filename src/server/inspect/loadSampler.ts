@@ -5,14 +5,14 @@
 // Under a light load every request is kept, and a large request is kept among any number of small
 // ones.
 
+import type { EndedRequest, LoadObserver } from "../../api/observers/callObservers.ts";
+import type { ClientId } from "../../api/observers/clientId.ts";
+import { type RequestSummary, shortened } from "../../api/observers/requestSummary.ts";
 import type { Interval } from "../../base/collections/rangeTree.ts";
 import { errCanceled, errTooManyRequests } from "../../base/errors.ts";
 import type { Clock } from "../../base/ports.ts";
+import { listedMax } from "../../protocol/inspect/loadReport.ts";
 import { isFiniteMethod } from "../../protocol/methods.ts";
-import type { EndedRequest, LoadObserver } from "../api/observers/callObservers.ts";
-import type { ClientId } from "../api/observers/clientId.ts";
-import { type RequestSummary, shortened } from "../api/observers/requestSummary.ts";
-import { listedMax } from "./loadReport.ts";
 
 export const samplesPerSliceMax = 1_024;
 const sliceMs = 1_000;

@@ -1,22 +1,27 @@
 // The methods that the dashboard's WebSocket may call: some of etcd's, and those of protocol.ts.
 
+import type { MethodTable, StreamMethod, UnaryCall, UnaryMethod } from "../../api/call.ts";
+import { dashboardPaths } from "../../api/dashboardPaths.ts";
+import { JsonRequest } from "../../api/jsonRequest.ts";
+import type { BoundMethods } from "../../api/methods.ts";
 import { utf8Bytes } from "../../base/bytes.ts";
 import { EtcdError, errCanceled, errNoLeader, StatusCode } from "../../base/errors.ts";
 import type { Transport } from "../../base/transport.ts";
 import { clientOf } from "../../member/requester.ts";
 import type { DashboardAction } from "../../protocol/faultActions.ts";
+import { clientGroupings } from "../../protocol/inspect/loadReport.ts";
+import {
+  type ActiveFaults,
+  type CallName,
+  inspectPath,
+  type ResponseOf,
+} from "../../protocol/inspect/protocol.ts";
 import type { Access } from "../../state/auth/access.ts";
-import type { MethodTable, StreamMethod, UnaryCall, UnaryMethod } from "../api/call.ts";
-import { dashboardPaths } from "../api/dashboardPaths.ts";
-import { JsonRequest } from "../api/jsonRequest.ts";
-import type { BoundMethods } from "../api/methods.ts";
 import { Activity, type ActivityParts } from "./activity.ts";
 import { Budget } from "./budget.ts";
 import { listKeyHistory, listKeys, searchKeys } from "./keys.ts";
 import { listLeases, listQueues } from "./leases.ts";
 import { LoadMonitor, loadReport } from "./load.ts";
-import { clientGroupings } from "./loadReport.ts";
-import { type ActiveFaults, type CallName, inspectPath, type ResponseOf } from "./protocol.ts";
 import { QueryQueue } from "./queryQueue.ts";
 import { listUsers } from "./users.ts";
 import type { QueryContext } from "./view.ts";

@@ -3,10 +3,10 @@ import { LogIndex, type MemberId } from "../../base/brand.ts";
 import type { Clock } from "../../base/ports.ts";
 import type { Member } from "../../member/member.ts";
 import type { MemberObserver } from "../../member/observer.ts";
+import type { Work } from "../../protocol/inspect/protocol.ts";
+import { type Flight, type RaftView, tailEntriesMax } from "../../protocol/inspect/scene.ts";
 import type { Message } from "../../raft/message.ts";
 import type { Outcome } from "../../state/apply/outcome.ts";
-import type { Work } from "./protocol.ts";
-import { type Flight, type RaftView, tailEntriesMax } from "./scene.ts";
 
 export class Probe implements MemberObserver {
   readonly #self: MemberId;

@@ -1,6 +1,6 @@
 // The dashboard on a member's client port. The host loads this module on first use.
 import type { IncomingMessage } from "node:http";
-import type { MethodTable } from "../api/call.ts";
+import type { MethodTable } from "../../api/call.ts";
 import { type HttpReply, type HttpRequest, plainType } from "../http/exchange.ts";
 import { type OwnNames, toPageRequest } from "../http/ownOrigin.ts";
 import { sendFile } from "./files.ts";

@@ -1,8 +1,9 @@
 // Protects the dashboard from other sites. It checks the Host header against DNS rebinding, checks
 // the origin of WebSockets, and sets a content policy. --cors relaxes none of this.
+
+import { memberOrigin } from "../../protocol/inspect/memberOrigin.ts";
 import type { Fields } from "../http/exchange.ts";
 import { isOwnHost, isOwnOrigin, type OwnNames, type PageRequest } from "../http/ownOrigin.ts";
-import { memberOrigin } from "./memberOrigin.ts";
 
 export interface SiteConfig extends Required<OwnNames> {
   /** Whether members may be added on ports that are not known yet. */

@@ -1,8 +1,8 @@
 // Lists users and roles: all of them for root, and only their own for other users.
 
+import type { Grant, UserList } from "../../protocol/inspect/protocol.ts";
 import { type Permission, PermissionKind } from "../../protocol/proto/auth.ts";
 import { spanToInterval } from "../../state/auth/keySet.ts";
-import type { Grant, UserList } from "./protocol.ts";
 import type { QueryContext } from "./view.ts";
 
 export function listUsers({ applier: { auth }, access }: QueryContext): UserList {

@@ -1,7 +1,7 @@
 // Lists this member's watchers, as far as the user may read the watched keys.
 import { backupWatchId, laggingBackupWatchId } from "../../protocol/backupWatch.ts";
+import type { WatcherEntry, WatcherList } from "../../protocol/inspect/protocol.ts";
 import { Pace } from "../../state/watch/stream.ts";
-import type { WatcherEntry, WatcherList } from "./protocol.ts";
 import type { QueryContext } from "./view.ts";
 
 export function listWatchers({ hub, access, budget }: QueryContext): WatcherList {

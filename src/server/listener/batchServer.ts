@@ -1,11 +1,11 @@
 // The server for clients that send their calls in batches: threads of this process, and programs
 // behind a WebSocket.
 
+import type { MethodTable } from "../../api/call.ts";
 import type { MemberId, Term } from "../../base/brand.ts";
 import type { Clock } from "../../base/ports.ts";
 import { NamedSessions } from "../../member/ordering/namedSessions.ts";
 import type { LeaderChange } from "../../protocol/batch/callBatch.ts";
-import type { MethodTable } from "../api/call.ts";
 import { defaultSessionLimits, Session, type SessionHost, type SessionLimits } from "./session.ts";
 import type { SessionPort } from "./sessionPort.ts";
 

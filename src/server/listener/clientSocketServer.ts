@@ -12,9 +12,9 @@ import type { WebSocket } from "ws";
 import { addressOf } from "../../base/addressOf.ts";
 import { heartbeatMs } from "../../protocol/batch/callBatch.ts";
 import { type AccessRules, defaultAccess } from "../http/access.ts";
-import { webSocketUser } from "../http/clientCertificate.ts";
 import { SocketMemories, type SocketMemory } from "../http/socketMemory.ts";
 import { WebSockets } from "../http/webSockets.ts";
+import { webSocketUser } from "../tls/clientCertificate.ts";
 import { defaultSessionLimits, type SessionLimits } from "./session.ts";
 import { postedBytesMax, type SessionPort } from "./sessionPort.ts";
 

@@ -1,9 +1,9 @@
 // The long responses and stream messages of one client, sent in parts. Calls take turns; the
 // messages of one stream keep their order.
 
+import type { StreamedParts } from "../../api/call.ts";
 import { emptyBytes, totalBytes } from "../../base/bytes.ts";
 import type { EtcdError } from "../../base/errors.ts";
-import type { StreamedParts } from "../api/call.ts";
 
 /**
  * The kind of the last record. It completes a response, a stream's message or the stream itself,

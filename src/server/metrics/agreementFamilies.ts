@@ -1,6 +1,6 @@
 // Metrics about members whose history or state differs (member/agreement).
 import type { MemberNumbers } from "../../member/numbers.ts";
-import { byMember, type MetricsText, type Series } from "./text.ts";
+import { byMember, type MetricsText, type Series } from "../../telemetry/metricsText.ts";
 
 type Numbers = Pick<MemberNumbers, "conflict" | "historyDifferences" | "stateComparisons"> & {
   readonly status: Pick<MemberNumbers["status"], "isolationReason">;

@@ -1,7 +1,7 @@
 // Histograms of etcd that stay empty here. They exist for dashboards that refer to them;
 // each one states the reason.
 import { exponentialBounds, Histogram } from "../../base/collections/histogram.ts";
-import type { MetricsText } from "./text.ts";
+import type { MetricsText } from "../../telemetry/metricsText.ts";
 
 export interface ConstantFamily {
   readonly name: string;

@@ -1,7 +1,7 @@
 // Metrics for the space on the file systems of a member's log and store.
 import { setTimeout as sleep } from "node:timers/promises";
 import { measureFileSystem } from "../../storage/fileSystemSpace.ts";
-import type { MetricsText, Series } from "./text.ts";
+import type { MetricsText, Series } from "../../telemetry/metricsText.ts";
 
 /** A disk that hangs must not prevent the scrape, which then reports the previous values. */
 const measureMsMax = 250;

@@ -1,10 +1,10 @@
 // Metrics for `quorlet doctor`: the settings, instances and long operations of a member.
 import { estimateRemainingMs } from "../../base/time/remainingTime.ts";
 import type { MemberNumbers } from "../../member/numbers.ts";
+import { byMember, type MetricsText, type Series } from "../../telemetry/metricsText.ts";
 import type { ExpiringClient } from "../enrollment/expiringClients.ts";
-import type { ServerSettings } from "../host/settings.ts";
 import { ownInstance, type PeerInstance } from "../peers/instances.ts";
-import { byMember, type MetricsText, type Series } from "./text.ts";
+import type { ServerSettings } from "../settings.ts";
 
 /**
  * The settings that make a cluster's behavior depend on which member is the leader or receives a

@@ -1,5 +1,5 @@
 // The feature gates of etcd 3.7, with what this member does: most cannot be switched here.
-import type { MetricsText } from "./text.ts";
+import type { MetricsText } from "../../telemetry/metricsText.ts";
 
 /** The settings behind the gates that can be switched. */
 interface GatedChecks {

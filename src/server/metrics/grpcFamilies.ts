@@ -1,7 +1,7 @@
 // Calls by method and outcome, with the names of Prometheus' gRPC middleware.
 import { StatusCode, statusNames } from "../../base/errors.ts";
+import type { Labels, MetricsText, Series } from "../../telemetry/metricsText.ts";
 import type { GrpcStats, MethodStats } from "../grpc/stats.ts";
-import type { Labels, MetricsText, Series } from "./text.ts";
 
 export function writeGrpc(text: MetricsText, stats: GrpcStats): void {
   const methods = [...stats.methods.values()];

@@ -3,7 +3,7 @@ import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { attempt } from "../../base/attempt.ts";
-import type { MetricsText } from "./text.ts";
+import type { MetricsText } from "../../telemetry/metricsText.ts";
 
 /** The release is read at startup, since an upgrade replaces the file before the restart. */
 export const ownRelease = attempt(

@@ -1,7 +1,7 @@
 // The delay of the event loop. Sampling wakes the thread 50 times a second, so it runs only while
 // the metrics are being scraped.
 import { type ELDHistogram, monitorEventLoopDelay } from "node:perf_hooks";
-import type { MetricsText } from "./text.ts";
+import type { MetricsText } from "../../telemetry/metricsText.ts";
 
 const resolutionMs = 20;
 /** Sampling stops this long after the last scrape, when Prometheus considers a series stale. */

@@ -1,6 +1,6 @@
 // Families about leases, snapshots and the leader's work.
 import type { MemberNumbers } from "../../member/numbers.ts";
-import { byMember, type MetricsText, type Series } from "./text.ts";
+import { byMember, type MetricsText, type Series } from "../../telemetry/metricsText.ts";
 
 export function writeLeases(text: MetricsText, { counters, renewedLeases }: MemberNumbers): void {
   const { apply } = counters;

@@ -1,7 +1,7 @@
 // Metrics for the memory budget: its size, its accounts and their use.
 import type { MemberNumbers } from "../../member/numbers.ts";
 import type { ClientMemory } from "../../protocol/memory/clientMemory.ts";
-import type { MetricsText, Series } from "./text.ts";
+import type { MetricsText, Series } from "../../telemetry/metricsText.ts";
 
 type Share = readonly [name: string, usedBytes: number, limitBytes: number];
 

@@ -5,11 +5,11 @@ import { type MemberId, noMember } from "../../base/brand.ts";
 import { withoutPatch } from "../../base/etcdVersion.ts";
 import type { MemberNumbers } from "../../member/numbers.ts";
 import type { ClientMemory } from "../../protocol/memory/clientMemory.ts";
+import { byMember, MetricsText, type Series } from "../../telemetry/metricsText.ts";
 import type { ExpiringClient } from "../enrollment/expiringClients.ts";
 import type { GrpcStats } from "../grpc/stats.ts";
-import type { HealthCounters } from "../host/health.ts";
-import type { ServerSettings } from "../host/settings.ts";
 import type { PeerInstance } from "../peers/instances.ts";
+import type { ServerSettings } from "../settings.ts";
 import { writeAgreement } from "./agreementFamilies.ts";
 import { writeConstants } from "./constantFamilies.ts";
 import type { CountedLink, PeerCounters } from "./countedLink.ts";
@@ -25,6 +25,7 @@ import {
 } from "./doctorFamilies.ts";
 import { writeFeatures } from "./features.ts";
 import { writeClients, writeGrpc } from "./grpcFamilies.ts";
+import type { HealthCounters } from "./healthCounters.ts";
 import { writeHost } from "./hostFamilies.ts";
 import { LoopDelay } from "./loopDelay.ts";
 import { writeDefrag, writeLeader, writeLeases, writeSnapshots } from "./memberFamilies.ts";
@@ -35,7 +36,6 @@ import { writeApply, writeRequests } from "./requestFamilies.ts";
 import { writeFrames, writeRoutes } from "./routeFamilies.ts";
 import { Runtime } from "./runtime.ts";
 import { writeSpace } from "./spaceFamilies.ts";
-import { byMember, MetricsText, type Series } from "./text.ts";
 
 export interface MetricsSources {
   /** All other members of the cluster. */

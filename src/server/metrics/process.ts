@@ -2,7 +2,7 @@
 // only the resident memory, which `check datascale` needs.
 import { readdirSync, readFileSync } from "node:fs";
 import { attempt } from "../../base/attempt.ts";
-import type { MetricsText } from "./text.ts";
+import type { MetricsText } from "../../telemetry/metricsText.ts";
 
 /** Linux uses this value on all platforms that Node supports. */
 const ticksPerSec = 100;

@@ -1,8 +1,9 @@
 // Metrics of the replicated settings, and of the quotas of prefixes.
+
+import { keyText } from "../../api/observers/accessFields.ts";
 import { fromLatin1 } from "../../base/bytes.ts";
 import type { MemberNumbers } from "../../member/numbers.ts";
-import { keyText } from "../api/observers/accessFields.ts";
-import type { MetricsText, Series } from "./text.ts";
+import type { MetricsText, Series } from "../../telemetry/metricsText.ts";
 
 const families = [
   [

@@ -4,7 +4,7 @@ import type { Histogram } from "../../base/collections/histogram.ts";
 import type { MemberNumbers } from "../../member/numbers.ts";
 import { CommandKind } from "../../state/apply/command.ts";
 import type { Durations } from "../../state/apply/requestCounters.ts";
-import type { Labels, MetricsText, Series } from "./text.ts";
+import type { Labels, MetricsText, Series } from "../../telemetry/metricsText.ts";
 
 /** etcd's names of requests, and similar ones for commands that etcd does not have. */
 const commandNames: Readonly<Record<number, string>> = {

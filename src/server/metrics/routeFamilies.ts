@@ -1,8 +1,8 @@
 // Metrics for the route to each peer, and for the frames on all routes.
 import type { MemberId } from "../../base/brand.ts";
 import type { PeerLink } from "../../member/peer/link.ts";
+import type { MetricsText, Series } from "../../telemetry/metricsText.ts";
 import type { CountedLink, FrameCounts } from "./countedLink.ts";
-import type { MetricsText, Series } from "./text.ts";
 
 export function writeRoutes(text: MetricsText, link: PeerLink, peers: readonly MemberId[]): void {
   const states: Series[] = [];

@@ -1,7 +1,7 @@
 import { type PerformanceEntry, PerformanceObserver } from "node:perf_hooks";
 import { getHeapStatistics } from "node:v8";
 import { readSystemFile } from "../../base/system.ts";
-import type { MetricsText } from "./text.ts";
+import type { MetricsText } from "../../telemetry/metricsText.ts";
 
 /** Number of recent pauses from which the quantiles are computed. */
 const pausesMax = 512;

@@ -1,7 +1,7 @@
 // Metrics of the limits of a member's data: the reserve of its disk, and when each limit is reached.
 import type { MemberNumbers } from "../../member/numbers.ts";
 import { retention } from "../../protocol/config/values.ts";
-import type { MetricsText } from "./text.ts";
+import type { MetricsText } from "../../telemetry/metricsText.ts";
 
 export function writeSpace(text: MetricsText, numbers: MemberNumbers): void {
   writeReserve(text, numbers);

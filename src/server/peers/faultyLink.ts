@@ -3,8 +3,9 @@
 import type { MemberId } from "../../base/brand.ts";
 import { copyBytes } from "../../base/bytes.ts";
 import type { PeerLink } from "../../member/peer/link.ts";
+import type { LinkConditions } from "../../protocol/linkConditions.ts";
 import { frameOverheadBytes } from "./port.ts";
-import { type LinkConditions, SlowLink } from "./slowLink.ts";
+import { SlowLink } from "./slowLink.ts";
 
 /** No frame is accepted while more than this is delayed for one peer. */
 export const delayedBytesMax = 16 * 1_048_576;

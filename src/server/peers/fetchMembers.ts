@@ -4,10 +4,10 @@ import { supportedLevel } from "../../base/features.ts";
 import { requestTimeoutText } from "../../net/errorText.ts";
 import { httpRequest } from "../../net/httpRequest.ts";
 import { innerUrl, tunnelTo } from "../../net/tunnelUrl.ts";
+import { parseUnixUrl } from "../../net/unixSocket.ts";
 import type { PeerTls } from "../tls/peerTls.ts";
 import { describeErrorResponse, levelHeader, membersPath, protocolHeader } from "./handshake.ts";
 import { formatVersions, ownVersions } from "./protocolVersion.ts";
-import { parseUnixUrl } from "./unixSocket.ts";
 
 /** The time limit for each peer's response. */
 const responseMsMax = 5_000;

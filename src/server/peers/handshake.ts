@@ -49,6 +49,7 @@ import {
   memberNamesLengthMax,
   parseRunningMembers,
 } from "../../protocol/historyConflict.ts";
+import { refusalText, rejectionTexts } from "../rejections/rejectionText.ts";
 import { instanceHeader, ownInstance } from "./instances.ts";
 import {
   commonVersion,
@@ -57,7 +58,6 @@ import {
   type ProtocolVersions,
   parseVersions,
 } from "./protocolVersion.ts";
-import { refusalText, rejectionTexts } from "./rejectionText.ts";
 
 /** Path of the peer endpoint on a member's peer address. */
 export const peerPath = "/quorlet/peer";

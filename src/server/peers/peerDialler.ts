@@ -11,7 +11,9 @@ import { obeyRetryAfter } from "../../net/proxyBackoff.ts";
 import { usesTls } from "../../net/proxyRules.ts";
 import { NotAdmittedError } from "../../net/secureStream.ts";
 import { innerUrl, tunnelTo } from "../../net/tunnelUrl.ts";
+import { parseUnixUrl } from "../../net/unixSocket.ts";
 import { userAgentHeader } from "../../net/userAgent.ts";
+import { outgoingHint } from "../rejections/setupHints.ts";
 import type { PeerTls } from "../tls/peerTls.ts";
 import { fetchMembers } from "./fetchMembers.ts";
 import {
@@ -26,9 +28,7 @@ import {
   rejectionHeader,
   reportRejection,
 } from "./handshake.ts";
-import { outgoingHint } from "./setupHints.ts";
 import { startingReason } from "./startingPeers.ts";
-import { parseUnixUrl } from "./unixSocket.ts";
 
 export interface DialTarget {
   readonly self: PeerIdentity;

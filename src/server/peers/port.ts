@@ -4,13 +4,16 @@
 // consumed: it sends back the total number of bytes since the port was attached. Sent but
 // unacknowledged bytes are the backlog. If a peer is stuck or dead the backlog fills up, and
 // further frames are dropped.
+
 import type { MessagePort } from "node:worker_threads";
 import type { MemberId } from "../../base/brand.ts";
 import { isUint8Array } from "../../base/builtins.ts";
 import { copyBytes } from "../../base/bytes.ts";
-import type { PeerLink, PeerRoute } from "../../member/peer/link.ts";
+import type { PeerLink } from "../../member/peer/link.ts";
 import { postBytes } from "../../protocol/batch/postBytes.ts";
-import { type LinkConditions, SlowLink } from "./slowLink.ts";
+import type { PeerRoute } from "../../protocol/inspect/peerRoute.ts";
+import type { LinkConditions } from "../../protocol/linkConditions.ts";
+import { SlowLink } from "./slowLink.ts";
 
 export interface PortLinkLimits {
   /**

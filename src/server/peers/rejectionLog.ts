@@ -2,7 +2,7 @@
 import type { Clock, Log } from "../../base/ports.ts";
 import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
 import { systemClock } from "../../base/system.ts";
-import { incomingHint } from "./setupHints.ts";
+import { incomingHint } from "../rejections/setupHints.ts";
 
 export interface Rejected {
   /** The id that the sender claims, or its address. */

@@ -1,14 +1,6 @@
 // Injects latency, jitter and a bandwidth limit into one direction of a link, which keeps order.
+import type { LinkConditions } from "../../protocol/linkConditions.ts";
 import { DelayQueue } from "./delayQueue.ts";
-
-export interface LinkConditions {
-  /** The delay of every message, in milliseconds. */
-  readonly latencyMs?: number;
-  /** The maximum additional random delay, in milliseconds. */
-  readonly jitterMs?: number;
-  /** The bandwidth limit. There is none by default, or if it is 0. */
-  readonly bytesPerSecond?: number;
-}
 
 export class SlowLink {
   readonly conditions: LinkConditions;

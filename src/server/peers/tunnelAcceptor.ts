@@ -4,9 +4,9 @@ import { createServer, type IncomingMessage } from "node:http";
 import type { Server, Socket } from "node:net";
 import { type WebSocket, WebSocketServer } from "ws";
 import { remoteHostOf } from "../../base/addressOf.ts";
+import type { ConnectionLimit } from "../../net/connectionLimit.ts";
 import { type Schedule, TunnelStream, tunnelSocketOptions } from "../../net/tunnelStream.ts";
 import { tunnelProtocols } from "../../net/tunnelUrl.ts";
-import type { ConnectionLimit } from "./connectionLimit.ts";
 import { parseForwardedFor } from "./forwardedFor.ts";
 import { membersPath } from "./handshake.ts";
 

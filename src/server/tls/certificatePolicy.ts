@@ -12,8 +12,8 @@ import {
   signersOf,
 } from "../../net/directIssuer.ts";
 import { coversHost } from "../../net/hostNames.ts";
-import { type CertificateRejection, certificateTexts } from "./certificateRejection.ts";
-import { commonNameOf, remoteChain, remoteFields } from "./remoteCertificate.ts";
+import { commonNameOf, remoteChain, remoteFields } from "../../net/remoteCertificate.ts";
+import { type CertificateRejection, certificateTexts } from "../rejections/certificateRejection.ts";
 import type { TlsFiles } from "./tlsFiles.ts";
 
 /** A list of exact names, or a text in which commas separate them. */

@@ -1,8 +1,8 @@
 // TLS for clients, on connections that were accepted elsewhere.
 import type { Duplex } from "node:stream";
 import { createServer, type Server, type TLSSocket } from "node:tls";
+import { commonNameOf, remoteFields } from "../../net/remoteCertificate.ts";
 import type { TunnelStream } from "../../net/tunnelStream.ts";
-import { commonNameOf, remoteFields } from "./remoteCertificate.ts";
 import { TlsAcceptor, type TlsAcceptorOptions } from "./tlsAcceptor.ts";
 import { TunnelHandshakes } from "./tunnelHandshakes.ts";
 

@@ -5,13 +5,13 @@ import { PassThrough } from "node:stream";
 import { createServer } from "node:tls";
 import { errorCode, errorMessage } from "../../base/builtins.ts";
 import { silentLog } from "../../base/ports.ts";
+import { readCertificates } from "../../net/certificateFiles.ts";
 import { isValidNow, signersOf } from "../../net/directIssuer.ts";
 import { coversHost } from "../../net/hostNames.ts";
 import { joinStreams } from "../../net/joinStreams.ts";
 import { hostOf } from "../../net/proxyRules.ts";
 import { NotAdmittedError, type OutgoingTls, secureStream } from "../../net/secureStream.ts";
-import { outgoingHint, shortKey } from "../peers/setupHints.ts";
-import { readCertificates } from "./certificateFiles.ts";
+import { outgoingHint, shortKey } from "../rejections/setupHints.ts";
 import { PeerTls, type PeerTlsSettings } from "./peerTls.ts";
 
 export interface PeerUrls {

@@ -6,10 +6,10 @@ import { checkServerIdentity, TLSSocket } from "node:tls";
 import type { Log } from "../../base/ports.ts";
 import { systemClock } from "../../base/system.ts";
 import { coversHost } from "../../net/hostNames.ts";
+import { remoteCertificate } from "../../net/remoteCertificate.ts";
 import type { OutgoingTls } from "../../net/secureStream.ts";
 import type { OpenConnections } from "./openConnections.ts";
 import { callerAddressFault } from "./peerAddress.ts";
-import { remoteCertificate } from "./remoteCertificate.ts";
 import { type AutoTls, type ServerTlsSettings, TlsAcceptor } from "./tlsAcceptor.ts";
 import { TlsFiles, type TlsSource } from "./tlsFiles.ts";
 

@@ -6,7 +6,12 @@ import type { Name } from "@peculiar/asn1-x509";
 import type { BerReader } from "asn1";
 import { attempt } from "../../base/attempt.ts";
 import { loadX509 } from "../../base/x509Library.ts";
-import { CertificateFileError, pemBlocks, pemBytes, readBytes } from "./certificateFiles.ts";
+import {
+  CertificateFileError,
+  pemBlocks,
+  pemBytes,
+  readBytes,
+} from "../../net/certificateFiles.ts";
 
 interface RevocationList {
   readonly issuer: string;

@@ -1,6 +1,6 @@
 // Creates a key and a self-signed certificate for --auto-tls.
-import type { CertificatePair } from "./certificateFiles.ts";
-import { issueCertificate, yearMs } from "./issue.ts";
+import type { CertificatePair } from "../../net/certificateFiles.ts";
+import { issueCertificate, yearMs } from "../../pki/issue.ts";
 import type { AutoTls } from "./tlsAcceptor.ts";
 
 /** @param hosts names and addresses for which the certificate is valid. */

@@ -7,18 +7,18 @@ import type { Server, TLSSocket, TlsOptions } from "node:tls";
 import { remoteHostOf } from "../../base/addressOf.ts";
 import type { Clock, Log } from "../../base/ports.ts";
 import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
-import { incomingHint } from "../peers/setupHints.ts";
-import type { CertificatePair } from "./certificateFiles.ts";
+import type { CertificatePair } from "../../net/certificateFiles.ts";
+import { commonNameOf, readRemoteCertificate } from "../../net/remoteCertificate.ts";
+import type { CertificateRejection } from "../rejections/certificateRejection.ts";
+import { incomingHint } from "../rejections/setupHints.ts";
 import {
   type CertificatePolicy,
   certificateError,
   type RemoteEnd,
   requiresClientCert,
 } from "./certificatePolicy.ts";
-import type { CertificateRejection } from "./certificateRejection.ts";
 import type { TlsLimits } from "./cipherSuites.ts";
 import type { OpenConnections } from "./openConnections.ts";
-import { commonNameOf, readRemoteCertificate } from "./remoteCertificate.ts";
 import { TlsFiles } from "./tlsFiles.ts";
 
 /** Paths of files, which are read again when they change, and the rules for callers. */

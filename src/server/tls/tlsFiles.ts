@@ -7,17 +7,17 @@ import { createSecureContext } from "node:tls";
 import { attempt } from "../../base/attempt.ts";
 import { errorMessage } from "../../base/builtins.ts";
 import type { Log } from "../../base/ports.ts";
-import { isValidNow } from "../../net/directIssuer.ts";
-import { issuersOfSystem } from "../../net/systemIssuers.ts";
 import {
   CertificateFileError,
   type CertificatePair,
   readCertificates,
   readPair,
-} from "./certificateFiles.ts";
+} from "../../net/certificateFiles.ts";
+import { isValidNow } from "../../net/directIssuer.ts";
+import { presentedIssuers } from "../../net/remoteCertificate.ts";
+import { issuersOfSystem } from "../../net/systemIssuers.ts";
 import { opensslCiphers, type TlsLimits } from "./cipherSuites.ts";
 import { asAnchors } from "./issuers.ts";
-import { presentedIssuers } from "./remoteCertificate.ts";
 import { RevocationLists } from "./revocation.ts";
 
 export interface TlsSource extends TlsLimits {

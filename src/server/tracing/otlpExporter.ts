@@ -27,7 +27,7 @@ import {
   TracerProvider,
 } from "@opentelemetry/sdk-trace";
 import { StatusCode, statusNames } from "../../base/errors.ts";
-import { parseAddress } from "../host/listeners/address.ts";
+import { parseAddress } from "../../net/address.ts";
 import type { ExporterData, FromExporter, ToExporter, TraceRecord } from "./traceRecord.ts";
 
 /** Further spans are dropped while the collector is slow or down. */

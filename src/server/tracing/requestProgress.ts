@@ -1,7 +1,7 @@
 // Follows one request through a member, for traces and for recordings of stages.
 
+import type { CallTrace, EndedRequest } from "../../api/observers/callObservers.ts";
 import type { Clock } from "../../base/ports.ts";
-import type { CallTrace, EndedRequest } from "../api/observers/callObservers.ts";
 import type { BatchTime, BatchTimes } from "./batchTimes.ts";
 
 /** Each step with its end; undefined if the request did not get that far. */

@@ -2,6 +2,13 @@
 // only while a recording is open.
 
 import { PerformanceObserver } from "node:perf_hooks";
+import type { CallMetadata } from "../../api/call.ts";
+import type {
+  CallObservers,
+  CallTrace,
+  CallTracer,
+  EndedRequest,
+} from "../../api/observers/callObservers.ts";
 import type { Clock } from "../../base/ports.ts";
 import type { Member } from "../../member/member.ts";
 import { isFiniteMethod } from "../../protocol/methods.ts";
@@ -11,13 +18,6 @@ import {
   markHeader,
   type StageSample,
 } from "../../protocol/stages.ts";
-import type { CallMetadata } from "../api/call.ts";
-import type {
-  CallObservers,
-  CallTrace,
-  CallTracer,
-  EndedRequest,
-} from "../api/observers/callObservers.ts";
 import { BatchTimes } from "./batchTimes.ts";
 import { replaceMethod } from "./replaceMethod.ts";
 import { computePhases, RequestProgress, type Steps } from "./requestProgress.ts";

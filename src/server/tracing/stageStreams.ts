@@ -1,19 +1,19 @@
 // Serves Inspect.Stages; see protocol/stages.ts. Only administrators may call it. Since the client
 // asks for each report, its credentials are checked again for each.
 
-import { utf8Bytes } from "../../base/bytes.ts";
-import { EtcdError, errStopped, errTooManyRequests, StatusCode } from "../../base/errors.ts";
-import type { PeerLink } from "../../member/peer/link.ts";
-import { type PeerReport, type StagesReport, stagesPath } from "../../protocol/stages.ts";
-import { majorityOf } from "../../raft/quorum.ts";
 import {
   type MethodTable,
   noopStreamHandler,
   type StreamCall,
   type StreamHandler,
-} from "../api/call.ts";
-import { JsonRequest } from "../api/jsonRequest.ts";
-import { etcdErrorOrRethrow } from "../api/reads/readDriver.ts";
+} from "../../api/call.ts";
+import { JsonRequest } from "../../api/jsonRequest.ts";
+import { etcdErrorOrRethrow } from "../../api/reads/readDriver.ts";
+import { utf8Bytes } from "../../base/bytes.ts";
+import { EtcdError, errStopped, errTooManyRequests, StatusCode } from "../../base/errors.ts";
+import type { PeerLink } from "../../member/peer/link.ts";
+import { type PeerReport, type StagesReport, stagesPath } from "../../protocol/stages.ts";
+import { majorityOf } from "../../raft/quorum.ts";
 import type { DiskCounters } from "../metrics/diskCounters.ts";
 import { type RecorderParts, Recording, StageRecorder } from "./stageRecorder.ts";
 import { threadTotals } from "./threadTotals.ts";

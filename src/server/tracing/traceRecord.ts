@@ -1,14 +1,5 @@
 // The messages between a member's thread and the thread that exports its traces.
-
-export interface TracingSettings {
-  /** `http://host:port` or `https://host:port` of an OTLP/gRPC receiver. */
-  readonly url: string;
-  readonly serviceName: string;
-  /** The instance ID, or "" to use the member's name. */
-  readonly instanceId: string;
-  /** The sampling rate for requests that carry no `traceparent`. */
-  readonly samplesPerMillion: number;
-}
+import type { TracingSettings } from "../settings.ts";
 
 export interface ExporterData extends TracingSettings {
   /** The member's ID in hexadecimal. */

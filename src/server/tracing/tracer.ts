@@ -1,9 +1,9 @@
 // Decides which requests are traced, and divides the duration of each into phases.
 
+import type { CallMetadata } from "../../api/call.ts";
+import type { CallTrace, CallTracer, EndedRequest } from "../../api/observers/callObservers.ts";
 import type { Clock } from "../../base/ports.ts";
 import { isFiniteMethod } from "../../protocol/methods.ts";
-import type { CallMetadata } from "../api/call.ts";
-import type { CallTrace, CallTracer, EndedRequest } from "../api/observers/callObservers.ts";
 import type { BatchTime, BatchTimes } from "./batchTimes.ts";
 import { computePhases, RequestProgress, type Steps } from "./requestProgress.ts";
 import type { Phase, TraceParent, TraceRecord } from "./traceRecord.ts";

@@ -1,11 +1,11 @@
 // Connects tracing to a member.
 
+import type { CallObservers } from "../../api/observers/callObservers.ts";
 import type { Log } from "../../base/ports.ts";
 import type { Member } from "../../member/member.ts";
-import type { CallObservers } from "../api/observers/callObservers.ts";
+import type { TracingSettings } from "../settings.ts";
 import { BatchTimes } from "./batchTimes.ts";
 import { ExporterThread } from "./exporterThread.ts";
-import type { TracingSettings } from "./traceRecord.ts";
 import { Tracer } from "./tracer.ts";
 
 export interface TracingParts {

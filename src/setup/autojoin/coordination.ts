@@ -9,7 +9,7 @@ import { StartError } from "../../base/startError.ts";
 import { dial } from "../../net/dial.ts";
 import { requestTimeoutText } from "../../net/errorText.ts";
 import { listenOn } from "../../net/listen.ts";
-import { errorReason, type Json, readBody } from "../../server/enrollment/protocol.ts";
+import { errorReason, type Json, readBody } from "../../pki/protocol.ts";
 import { readTextFile } from "../../storage/jsonFile.ts";
 import { httpsUrl, listenHost } from "../hostName.ts";
 

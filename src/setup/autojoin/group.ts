@@ -1,5 +1,5 @@
 // This container's place among the numbered containers of `autojoin`.
-import { fieldsOf, type Json, listOf } from "../../server/enrollment/protocol.ts";
+import { fieldsOf, type Json, listOf } from "../../pki/protocol.ts";
 import { parseHost } from "../hostName.ts";
 import type { Coordination } from "./coordination.ts";
 import { type Platform, sizeMax } from "./platform.ts";

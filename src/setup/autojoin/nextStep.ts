@@ -1,8 +1,9 @@
 // Decides from a container's volume, the other containers and the platform's records whether it
 // restarts its member, joins, or creates the cluster (docs/guide/containers.md).
+
+import { errorReason, type Json, textField } from "../../pki/protocol.ts";
 import { saveCommand } from "../../protocol/agreementText.ts";
 import { differ } from "../../protocol/clusterIds.ts";
-import { errorReason, type Json, textField } from "../../server/enrollment/protocol.ts";
 import { isInUse } from "../../storage/directory/dataDir.ts";
 import type { DataMarker } from "../../storage/directory/markerFile.ts";
 import type { LocalMember } from "../localMember.ts";

@@ -5,7 +5,7 @@ import { readFile, rename, rm } from "node:fs/promises";
 import type { IncomingMessage } from "node:http";
 import { request } from "node:https";
 import path from "node:path";
-import { fieldsOf, type Json, readBody } from "../../server/enrollment/protocol.ts";
+import { fieldsOf, type Json, readBody } from "../../pki/protocol.ts";
 import { readTextFile, writeFileDurably } from "../../storage/jsonFile.ts";
 import { syncDirectoryAsync } from "../../storage/syncDirectory.ts";
 

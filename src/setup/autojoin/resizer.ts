@@ -1,10 +1,10 @@
 // Runs beside a member of `autojoin`, and removes the members that the wanted size excludes. It
 // stops a member that does not belong to the recorded cluster.
 import { setTimeout as sleep } from "node:timers/promises";
+import { errorReason, type Json } from "../../pki/protocol.ts";
 import { differ, idsIn } from "../../protocol/clusterIds.ts";
-import { errorReason, type Json } from "../../server/enrollment/protocol.ts";
-import { RepeatedWarning } from "../../server/logging/repeatedWarning.ts";
 import { inspectDataDir } from "../../storage/directory/dataDir.ts";
+import { RepeatedWarning } from "../../telemetry/repeatedWarning.ts";
 import type { LocalMember } from "../localMember.ts";
 import type { Reporter } from "../reporter.ts";
 import { OtherClusterError, recordCluster, recordedCluster } from "./clusterRecord.ts";

@@ -2,9 +2,9 @@
 import { rename, rm } from "node:fs/promises";
 import path from "node:path";
 import { StartError } from "../../base/startError.ts";
+import type { Json } from "../../pki/protocol.ts";
 import { saveCommand } from "../../protocol/agreementText.ts";
 import { differ, idsIn } from "../../protocol/clusterIds.ts";
-import type { Json } from "../../server/enrollment/protocol.ts";
 import { inspectDataDir, nestedName } from "../../storage/directory/dataDir.ts";
 import type { Container } from "./nextStep.ts";
 

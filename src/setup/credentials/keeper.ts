@@ -20,9 +20,9 @@ import {
 } from "../../client/credentialDirectory.ts";
 import { ProcessHold, quietTimer, realTime } from "../../client/platform.ts";
 import { warnOnce } from "../../client/warnOnce.ts";
+import type { Json } from "../../pki/protocol.ts";
 import { expiresMsOf, parseClientTerms } from "../../protocol/clientTerms.ts";
 import { credentialsPath } from "../../protocol/credentials.ts";
-import type { Json } from "../../server/enrollment/protocol.ts";
 import { choosePollMs, findDueMs, findRemainingMs, splitCas } from "./schedule.ts";
 
 /** A script that ends during a renewal waits this long for it, or it could never be renewed. */

@@ -3,10 +3,10 @@ import { createPublicKey, sign, X509Certificate } from "node:crypto";
 import { StartError } from "../../base/startError.ts";
 import { formatUtc } from "../../base/time/pointInTime.ts";
 import { endpointsIn } from "../../client/credentialDirectory.ts";
+import { newPrivateKey, privateKeyText } from "../../pki/privateKey.ts";
+import type { Json } from "../../pki/protocol.ts";
 import { expiresMsOf, parseClientTerms } from "../../protocol/clientTerms.ts";
 import { provenBytes } from "../../protocol/credentials.ts";
-import type { Json } from "../../server/enrollment/protocol.ts";
-import { newPrivateKey, privateKeyText } from "../../server/tls/privateKey.ts";
 import { type CredentialFiles, type Credentials, lockMsMax } from "../credentialFiles.ts";
 
 /** This is longer than a member needs to report that it has no quorum. */

@@ -1,5 +1,7 @@
 // Sends one operation to a member's KV service, and passes the response to the checkers.
 
+import { Headers } from "../../api/header.ts";
+import { KvService } from "../../api/kv/kv.ts";
 import {
   type EtcdError,
   errCompacted,
@@ -20,8 +22,6 @@ import {
 } from "../../protocol/proto/decodeResponses.ts";
 import { SortOrder } from "../../protocol/proto/kv.ts";
 import type { Writer } from "../../protocol/proto/writer.ts";
-import { Headers } from "../../server/api/header.ts";
-import { KvService } from "../../server/api/kv/kv.ts";
 import type { Outcome } from "../../state/apply/outcome.ts";
 import type { CheckerSet } from "../checkers/checkerSet.ts";
 import { check } from "../checkers/violation.ts";

@@ -1,12 +1,13 @@
 // Clients that must not delay others: one floods a member with large puts, half of them with
 // `ignore_value`, one takes all memory for watchers, and one stops reading the response to a range.
+
+import { Headers } from "../../api/header.ts";
+import { KvService } from "../../api/kv/kv.ts";
 import { emptyBytes } from "../../base/bytes.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import type { MemberService } from "../../member/service.ts";
 import { encodePutRequest, encodeRangeRequest } from "../../protocol/proto/encodeRequests.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
-import { Headers } from "../../server/api/header.ts";
-import { KvService } from "../../server/api/kv/kv.ts";
 import { CommandKind } from "../../state/apply/command.ts";
 import type { WatchSink } from "../../state/watch/stream.ts";
 import { copiedKey, copiedValue } from "../checkers/copies.ts";

@@ -1,5 +1,17 @@
 // Takes the place of a listener: sends a request through the server's handlers, so that the
 // checkers see the response or the error that a client gets.
+
+import {
+  noopStreamHandler,
+  type StreamCall,
+  type StreamedParts,
+  type StreamMethod,
+  sumResponseBytes,
+  type UnaryCall,
+  type UnaryMethod,
+} from "../../api/call.ts";
+import type { Removals } from "../../api/locks/removals.ts";
+import { withMethodRules } from "../../api/methodRules.ts";
 import { copyBytes, joinBytes, totalBytes } from "../../base/bytes.ts";
 import {
   type EtcdError,
@@ -11,17 +23,6 @@ import {
 } from "../../base/errors.ts";
 import type { MemberService, ReadCompletion } from "../../member/service.ts";
 import type { CapacityWaiter } from "../../protocol/memory/responseQueue.ts";
-import {
-  noopStreamHandler,
-  type StreamCall,
-  type StreamedParts,
-  type StreamMethod,
-  sumResponseBytes,
-  type UnaryCall,
-  type UnaryMethod,
-} from "../../server/api/call.ts";
-import type { Removals } from "../../server/api/locks/removals.ts";
-import { withMethodRules } from "../../server/api/methodRules.ts";
 import { check } from "../checkers/violation.ts";
 
 const name = "call";

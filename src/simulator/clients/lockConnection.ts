@@ -1,6 +1,15 @@
 // The connection of a lock client to one incarnation of a member. It runs the server's handlers for
 // locks, and reports every request and its result to the checker.
 
+import type { UnaryMethod } from "../../api/call.ts";
+import { Headers } from "../../api/header.ts";
+import { KvService } from "../../api/kv/kv.ts";
+import { Claims } from "../../api/locks/claims.ts";
+import { isCreated, QueueCommands } from "../../api/locks/queueCommands.ts";
+import type { QueuePosition } from "../../api/locks/queueView.ts";
+import { Removals } from "../../api/locks/removals.ts";
+import type { QueuePlace, Waiter } from "../../api/locks/waiter.ts";
+import { WaitQueue } from "../../api/locks/waitQueue.ts";
 import { type LeaseId, noLease } from "../../base/brand.ts";
 import { emptyBytes, toLatin1 } from "../../base/bytes.ts";
 import {
@@ -17,15 +26,6 @@ import type { MemberService } from "../../member/service.ts";
 import { encodeTxnRequest } from "../../protocol/proto/encodeRequests.ts";
 import { type Compare, CompareResult, CompareTarget } from "../../protocol/proto/kv.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
-import type { UnaryMethod } from "../../server/api/call.ts";
-import { Headers } from "../../server/api/header.ts";
-import { KvService } from "../../server/api/kv/kv.ts";
-import { Claims } from "../../server/api/locks/claims.ts";
-import { isCreated, QueueCommands } from "../../server/api/locks/queueCommands.ts";
-import type { QueuePosition } from "../../server/api/locks/queueView.ts";
-import { Removals } from "../../server/api/locks/removals.ts";
-import type { QueuePlace, Waiter } from "../../server/api/locks/waiter.ts";
-import { WaitQueue } from "../../server/api/locks/waitQueue.ts";
 import { CommandKind } from "../../state/apply/command.ts";
 import { type LockCall, type LockChecker, lockName } from "../checkers/locks.ts";
 import { override } from "../doubles.ts";

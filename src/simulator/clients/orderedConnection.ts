@@ -1,15 +1,16 @@
 // The connection of an ordered client to one incarnation of a member. Both directions keep their
 // order, but can stall, as behind a proxy. The member's side runs the server's code for sessions.
+
+import type { UnaryMethod } from "../../api/call.ts";
+import { Headers } from "../../api/header.ts";
+import { KvService } from "../../api/kv/kv.ts";
+import { SessionWrites } from "../../api/sessionWrites.ts";
 import { noMember } from "../../base/brand.ts";
 import { type EtcdError, errTimeoutConnectionLost } from "../../base/errors.ts";
 import type { Member } from "../../member/member.ts";
 import { allCancelled, type Fence } from "../../protocol/ordering/fence.ts";
 import { encodePutRequest } from "../../protocol/proto/encodeRequests.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
-import type { UnaryMethod } from "../../server/api/call.ts";
-import { Headers } from "../../server/api/header.ts";
-import { KvService } from "../../server/api/kv/kv.ts";
-import { SessionWrites } from "../../server/api/sessionWrites.ts";
 import { type OrderedWrite, orderedPrefix } from "../checkers/lateWrites.ts";
 import type { SimMember } from "../simMember.ts";
 import type { World } from "../world.ts";

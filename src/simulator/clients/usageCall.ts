@@ -1,8 +1,9 @@
 // Requests a usage report from a member's handler, and checks it and the member's other counts.
+
+import { usageStream } from "../../api/usage.ts";
 import { utf8Bytes } from "../../base/bytes.ts";
 import type { MemberService, StateReader } from "../../member/service.ts";
 import { usageDefaults, usagePath } from "../../protocol/usage/report.ts";
-import { usageStream } from "../../server/api/usage.ts";
 import type { Store } from "../../state/mvcc/store.ts";
 import type { History } from "../checkers/history.ts";
 import { checkPageCounts } from "../checkers/pageCounts.ts";

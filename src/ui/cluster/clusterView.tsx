@@ -1,8 +1,8 @@
 // The running cluster: now, or at a moment of the last minutes.
 
 import { useState } from "preact/hooks";
-import type { KeyChange } from "../../server/inspect/protocol.ts";
-import type { Id } from "../../server/inspect/scene.ts";
+import type { KeyChange } from "../../protocol/inspect/protocol.ts";
+import type { Id } from "../../protocol/inspect/scene.ts";
 import { deriveClusterEvents } from "../drawing/clusterEvents.ts";
 import { Events } from "../drawing/events.tsx";
 import { Logs } from "../drawing/logs.tsx";

@@ -2,7 +2,7 @@
 
 import { useState } from "preact/hooks";
 import type { DashboardAction } from "../../protocol/faultActions.ts";
-import type { Id, Scene, SceneMember } from "../../server/inspect/scene.ts";
+import type { Id, Scene, SceneMember } from "../../protocol/inspect/scene.ts";
 import { Button, Select } from "../kit/inputs.tsx";
 import { type Parent, Problem } from "../kit/parts.tsx";
 import { ask } from "../kit/question.tsx";

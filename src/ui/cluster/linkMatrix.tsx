@@ -1,6 +1,6 @@
 // The state and round trip of each link, as its first member reports them.
-import type { PeerRoute } from "../../member/peer/link.ts";
-import type { Scene } from "../../server/inspect/scene.ts";
+import type { PeerRoute } from "../../protocol/inspect/peerRoute.ts";
+import type { Scene } from "../../protocol/inspect/scene.ts";
 import { Card, Scroller, Table } from "../kit/parts.tsx";
 
 export function LinkMatrix({ scene: { members } }: { readonly scene: Scene }) {

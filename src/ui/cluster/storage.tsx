@@ -1,8 +1,8 @@
 // The state of each member's disk, and the size of its store against the quota.
 
 import { sizeText } from "../../base/text/sizeText.ts";
+import type { Scene, StorageView } from "../../protocol/inspect/scene.ts";
 import { nearlyFullShare } from "../../protocol/usage/advice.ts";
-import type { Scene, StorageView } from "../../server/inspect/scene.ts";
 import { describeDiskFault } from "../drawing/story.ts";
 import { Card, Scroller, Table } from "../kit/parts.tsx";
 

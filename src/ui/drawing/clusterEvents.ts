@@ -1,7 +1,7 @@
 // Derives the cluster's events from consecutive scenes.
 
 import type { WriteObstacle } from "../../base/writeObstacle.ts";
-import type { Id, RaftView, Scene, SceneMember } from "../../server/inspect/scene.ts";
+import type { Id, RaftView, Scene, SceneMember } from "../../protocol/inspect/scene.ts";
 import { isReporting, lacksQuorum, reaches, reachesMajority } from "./quorum.ts";
 import {
   cutsText,

@@ -1,5 +1,5 @@
 // Where members and their links lie in the ring, in hundredths of its square.
-import type { Link, Scene, SceneMember } from "../../server/inspect/scene.ts";
+import type { Link, Scene, SceneMember } from "../../protocol/inspect/scene.ts";
 
 export interface Point {
   readonly x: number;

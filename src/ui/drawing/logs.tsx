@@ -1,5 +1,5 @@
 // The ends of all logs, one below the other, so that equal indexes stand in one column.
-import { type RaftView, type Scene, tailEntriesMax } from "../../server/inspect/scene.ts";
+import { type RaftView, type Scene, tailEntriesMax } from "../../protocol/inspect/scene.ts";
 import { Card, Table } from "../kit/parts.tsx";
 import { numberText } from "../text/numbers.ts";
 

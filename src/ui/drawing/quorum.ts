@@ -1,5 +1,5 @@
 // Explains which members cannot write, and why.
-import type { Scene, SceneMember } from "../../server/inspect/scene.ts";
+import type { Scene, SceneMember } from "../../protocol/inspect/scene.ts";
 import { describeWriteObstacle, findSceneLeader, isCut } from "./story.ts";
 
 const nameList = new Intl.ListFormat("en-GB");

@@ -1,5 +1,5 @@
 // The members in a ring, with the links between them.
-import type { Id, Scene } from "../../server/inspect/scene.ts";
+import type { Id, Scene } from "../../protocol/inspect/scene.ts";
 import {
   layOutSeats,
   layOutTracks,

@@ -1,7 +1,7 @@
 // Derives the leader, the state of each member and the partitions from scenes.
 
 import type { WriteObstacle } from "../../base/writeObstacle.ts";
-import type { Link, Scene, SceneMember } from "../../server/inspect/scene.ts";
+import type { Link, Scene, SceneMember } from "../../protocol/inspect/scene.ts";
 
 /** The time in which one member led in one term. */
 export interface LeaderTerm {

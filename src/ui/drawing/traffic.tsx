@@ -1,7 +1,7 @@
 // Messages as they travel: for each scene at most one mark on each track, whatever the load. The
 // browser's compositor moves the marks, so no script runs for a frame.
 import { useLayoutEffect, useRef } from "preact/hooks";
-import type { Flight, Scene } from "../../server/inspect/scene.ts";
+import type { Flight, Scene } from "../../protocol/inspect/scene.ts";
 import { computeHeading, layOutTracks, pointAlong, type Track } from "./geometry.ts";
 import { isCut } from "./story.ts";
 

@@ -1,6 +1,6 @@
 // The part of the key space that the page has loaded: the beginning of each open folder.
 import { computed, signal } from "@preact/signals";
-import type { KeyEntry, Slice } from "../../server/inspect/protocol.ts";
+import type { KeyEntry, Slice } from "../../protocol/inspect/protocol.ts";
 
 type Listing = Slice<KeyEntry, string>;
 

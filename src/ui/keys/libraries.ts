@@ -1,4 +1,4 @@
-// The parsers of imported files. In the page, the build puts this in place of server/libraries.ts.
+// The parsers of imported files. In the page, the build puts this in place of base/libraries.ts.
 import * as properties from "dot-properties";
 import * as yaml from "yaml";
 

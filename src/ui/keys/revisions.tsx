@@ -3,7 +3,7 @@
 import { useRef } from "preact/hooks";
 import { emptyBytes, fromLatin1 } from "../../base/bytes.ts";
 import type { KeyValue } from "../../client/kv/results.ts";
-import type { KeyRevision } from "../../server/inspect/protocol.ts";
+import type { KeyRevision } from "../../protocol/inspect/protocol.ts";
 import { Button, Select } from "../kit/inputs.tsx";
 import { Card, Problem, Scroller } from "../kit/parts.tsx";
 import { useKeptState } from "../kit/route.ts";

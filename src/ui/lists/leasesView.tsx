@@ -5,7 +5,7 @@ import { toLatin1 } from "../../base/bytes.ts";
 import { errLeaseNotFound } from "../../base/errors.ts";
 import { leaseIdText } from "../../base/text/leaseIdText.ts";
 import { durationText } from "../../base/time/duration.ts";
-import type { LeaseEntry } from "../../server/inspect/protocol.ts";
+import type { LeaseEntry } from "../../protocol/inspect/protocol.ts";
 import { Button } from "../kit/inputs.tsx";
 import { Card, Empty, KeyLink, Problem, ShowMore, Table } from "../kit/parts.tsx";
 import { ask } from "../kit/question.tsx";

@@ -1,7 +1,7 @@
 // Users, roles, and what a user may do with a key.
 
 import { contains } from "../../base/collections/intervals.ts";
-import type { Grant, UserList } from "../../server/inspect/protocol.ts";
+import type { Grant, UserList } from "../../protocol/inspect/protocol.ts";
 import { Field } from "../kit/inputs.tsx";
 import { Card, Empty, Problem, Table } from "../kit/parts.tsx";
 import { useKeptState } from "../kit/route.ts";

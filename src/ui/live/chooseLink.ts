@@ -1,6 +1,6 @@
 // Chooses the member that receives the page's requests.
-import type { ActivitySample } from "../../server/inspect/protocol.ts";
-import type { Id } from "../../server/inspect/scene.ts";
+import type { ActivitySample } from "../../protocol/inspect/protocol.ts";
+import type { Id } from "../../protocol/inspect/scene.ts";
 
 export interface LinkState {
   readonly id: Id | undefined;

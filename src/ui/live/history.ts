@@ -5,8 +5,8 @@ import {
   type KeyChange,
   sampleMs,
   type Work,
-} from "../../server/inspect/protocol.ts";
-import type { Scene } from "../../server/inspect/scene.ts";
+} from "../../protocol/inspect/protocol.ts";
+import type { Scene } from "../../protocol/inspect/scene.ts";
 
 const scenesMax = 300_000 / sampleMs;
 const changesMax = 12;

@@ -1,4 +1,4 @@
-// Makes the calls of server/inspect/protocol.ts.
+// Makes the calls of protocol/inspect/protocol.ts.
 import { utf8Bytes, utf8Text } from "../../base/bytes.ts";
 import type { Channel } from "../../client/connection/channel.ts";
 import {
@@ -7,7 +7,7 @@ import {
   type RequestOf,
   type ResponseOf,
   type Slice,
-} from "../../server/inspect/protocol.ts";
+} from "../../protocol/inspect/protocol.ts";
 
 export async function inspect<Name extends CallName>(
   channel: Channel,

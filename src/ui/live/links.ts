@@ -7,9 +7,9 @@ import type {
   StreamOptions,
   StreamReader,
 } from "../../client/connection/channel.ts";
-import { memberOrigin } from "../../server/inspect/memberOrigin.ts";
-import type { ActivitySample, MemberDirectoryEntry } from "../../server/inspect/protocol.ts";
-import type { Id } from "../../server/inspect/scene.ts";
+import { memberOrigin } from "../../protocol/inspect/memberOrigin.ts";
+import type { ActivitySample, MemberDirectoryEntry } from "../../protocol/inspect/protocol.ts";
+import type { Id } from "../../protocol/inspect/scene.ts";
 import { chooseLink } from "./chooseLink.ts";
 import { type LinkEvents, MemberLink } from "./memberLink.ts";
 

@@ -11,7 +11,7 @@ import {
   type Hello,
   inspectPath,
   sampleMs,
-} from "../../server/inspect/protocol.ts";
+} from "../../protocol/inspect/protocol.ts";
 import { nowMs } from "./history.ts";
 import { inspect } from "./inspect.ts";
 import { runningTimeMs } from "./runningTime.ts";

@@ -1,6 +1,6 @@
 // Derives the state of a member from its own samples, or else from those of its peers.
-import type { ActivitySample } from "../../server/inspect/protocol.ts";
-import type { Id, SceneMember } from "../../server/inspect/scene.ts";
+import type { ActivitySample } from "../../protocol/inspect/protocol.ts";
+import type { Id, SceneMember } from "../../protocol/inspect/scene.ts";
 
 type MemberState = Omit<SceneMember, "id" | "name">;
 

@@ -1,7 +1,7 @@
 // What the user may write, so that the page offers no action that the cluster would deny.
 import { contains } from "../../base/collections/intervals.ts";
 import type { Interval } from "../../base/collections/rangeTree.ts";
-import type { UserList } from "../../server/inspect/protocol.ts";
+import type { UserList } from "../../protocol/inspect/protocol.ts";
 
 export class WritableKeys {
   static readonly none = new WritableKeys([]);

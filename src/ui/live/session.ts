@@ -25,8 +25,8 @@ import {
   type RequestOf,
   type ResponseOf,
   sampleMs,
-} from "../../server/inspect/protocol.ts";
-import type { Id, SceneMember } from "../../server/inspect/scene.ts";
+} from "../../protocol/inspect/protocol.ts";
+import type { Id, SceneMember } from "../../protocol/inspect/scene.ts";
 import { refreshMs } from "../kit/tasks.ts";
 import { History, nowMs } from "./history.ts";
 import { inspect } from "./inspect.ts";

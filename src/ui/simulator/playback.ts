@@ -1,6 +1,6 @@
 // The position in a recording, and its movement while it plays.
 import { useEffect, useState } from "preact/hooks";
-import type { Step } from "../../server/inspect/scene.ts";
+import type { Step } from "../../protocol/inspect/scene.ts";
 import { positionAt } from "../drawing/story.ts";
 
 const frameMs = 100;

@@ -1,7 +1,7 @@
 // Plays a recording with the drawing of the live cluster. A run that failed opens at its failure.
 
 import { useMemo } from "preact/hooks";
-import type { Chapter, Recording, Step } from "../../server/inspect/scene.ts";
+import type { Chapter, Recording, Step } from "../../protocol/inspect/scene.ts";
 import { deriveClusterEvents } from "../drawing/clusterEvents.ts";
 import { Events } from "../drawing/events.tsx";
 import { Logs } from "../drawing/logs.tsx";

@@ -1,5 +1,5 @@
 // Runs the simulator in a browser worker, so it costs the members nothing.
-import type { Recording, RunName } from "../../server/inspect/scene.ts";
+import type { Recording, RunName } from "../../protocol/inspect/scene.ts";
 
 interface ScriptPolicy {
   createScriptURL(ignored: string): string;

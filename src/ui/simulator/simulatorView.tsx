@@ -1,6 +1,6 @@
 // Opens the guided tour, or the run of a seed.
 import { useState } from "preact/hooks";
-import type { RunName } from "../../server/inspect/scene.ts";
+import type { RunName } from "../../protocol/inspect/scene.ts";
 import { Field, Form } from "../kit/inputs.tsx";
 import { Empty, Problem } from "../kit/parts.tsx";
 import { formatHref } from "../kit/route.ts";

@@ -1,5 +1,5 @@
 // Describes disks that have reached their reserve.
-import type { SceneMember } from "../../server/inspect/scene.ts";
+import type { SceneMember } from "../../protocol/inspect/scene.ts";
 
 /** @returns an empty text if every disk has space. A full disk has its own banner. */
 export function describeDiskShortage(members: readonly SceneMember[]): string {

@@ -2,13 +2,13 @@
 
 import { sizeText } from "../../base/text/sizeText.ts";
 import { requestUsage } from "../../client/kv/usage.ts";
+import type { Id, SceneMember } from "../../protocol/inspect/scene.ts";
 import {
   adviceRequest,
   findFullest,
   type SpaceAdvice,
   spaceAdvice,
 } from "../../protocol/usage/advice.ts";
-import type { Id, SceneMember } from "../../server/inspect/scene.ts";
 import { Problem } from "../kit/parts.tsx";
 import { formatHref } from "../kit/route.ts";
 import { useLoaded } from "../kit/tasks.ts";

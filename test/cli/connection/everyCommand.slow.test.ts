@@ -15,7 +15,7 @@ import { commandsOf } from "../../../src/cli/catalog/commandTree.ts";
 import { offlineCommands } from "../../../src/cli/catalog/offlineCommands.ts";
 import { setupCommands } from "../../../src/cli/setup/commandTable.ts";
 import { framed } from "../../../src/client/connection/grpcMessages.ts";
-import { issueCertificate } from "../../../src/server/tls/issue.ts";
+import { issueCertificate } from "../../../src/pki/issue.ts";
 import { CredentialFiles } from "../../../src/setup/credentialFiles.ts";
 import { serverEntry } from "../../support/paths.ts";
 import { ready, SetupHost, succeeds } from "../../support/servers/setupHost.ts";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { checkNodeVersion } from "../../../src/cli/serve/nodeVersion.ts";
+import { checkNodeVersion } from "../../../src/base/nodeVersion.ts";
 import { projectRoot } from "../../support/paths.ts";
 
 test("only releases of Node before the required one cause a warning", () => {

@@ -7,7 +7,7 @@ import type { Child } from "../../../bench/harness/child.ts";
 import { freePorts } from "../../../bench/harness/ports.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { runSetup } from "../../../src/cli/setup/run.ts";
-import { listOf } from "../../../src/server/enrollment/protocol.ts";
+import { listOf } from "../../../src/pki/protocol.ts";
 import { verifyMember } from "../../../src/setup/enroll.ts";
 import { parseToken } from "../../../src/setup/joinToken.ts";
 import { LocalMember, voterUrls } from "../../../src/setup/localMember.ts";

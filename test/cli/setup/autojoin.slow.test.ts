@@ -11,7 +11,7 @@ import { readGroup } from "../../../src/cli/setup/groupFlags.ts";
 import { reporter } from "../../../src/cli/setup/reporter.ts";
 import { runSetup } from "../../../src/cli/setup/run.ts";
 import { parseSetupLine } from "../../../src/cli/setup/setupLine.ts";
-import { fieldsOf, listOf } from "../../../src/server/enrollment/protocol.ts";
+import { fieldsOf, listOf } from "../../../src/pki/protocol.ts";
 import { Coordination } from "../../../src/setup/autojoin/coordination.ts";
 import { Resizer } from "../../../src/setup/autojoin/resizer.ts";
 import { LocalMember } from "../../../src/setup/localMember.ts";

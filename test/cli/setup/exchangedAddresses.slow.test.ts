@@ -5,7 +5,7 @@ import { after, test } from "node:test";
 import type { Child } from "../../../bench/harness/child.ts";
 import { formCluster } from "../../../bench/harness/formCluster.ts";
 import { freePorts } from "../../../bench/harness/ports.ts";
-import { fieldsOf, listOf } from "../../../src/server/enrollment/protocol.ts";
+import { fieldsOf, listOf } from "../../../src/pki/protocol.ts";
 import { LocalMember } from "../../../src/setup/localMember.ts";
 import { ready, SetupHost, timeoutMs } from "../../support/servers/setupHost.ts";
 import { retryTransient } from "../../support/turns.ts";

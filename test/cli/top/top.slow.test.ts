@@ -5,8 +5,8 @@ import type { MemberStatus } from "../../../src/admin/top/member.ts";
 import { parseSamples, Trend } from "../../../src/admin/top/samples.ts";
 import { loadLines } from "../../../src/cli/top/loadScreen.ts";
 import { type Row, screenLines } from "../../../src/cli/top/screen.ts";
+import { mergeLoad, noLoad } from "../../../src/protocol/inspect/loadReport.ts";
 import { Cluster } from "../../../src/quorlet.ts";
-import { mergeLoad, noLoad } from "../../../src/server/inspect/loadReport.ts";
 import { retryTransient } from "../../support/turns.ts";
 import { ownCtl } from "../testEnvironment.ts";
 

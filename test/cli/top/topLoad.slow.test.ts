@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { enableTestUsers } from "../../../src/cluster/testing/users.ts";
+import type { ClientLoad, PrefixLoad } from "../../../src/protocol/inspect/loadReport.ts";
 import { encode } from "../../../src/protocol/proto/message.ts";
 import { Cluster } from "../../../src/quorlet.ts";
-import type { ClientLoad, PrefixLoad } from "../../../src/server/inspect/loadReport.ts";
 import { GatewayClient } from "../../support/clients/gatewayClient.ts";
 import { WatchClient } from "../../support/clients/watchClient.ts";
 import { WireClient } from "../../support/clients/wireClient.ts";

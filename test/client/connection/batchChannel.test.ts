@@ -1,6 +1,7 @@
 // Calls from another thread: batches, bounds, deadlines, and what happens when members die.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { UnaryMethod } from "../../../src/api/call.ts";
 import { Term } from "../../../src/base/brand.ts";
 import {
   type EtcdError,
@@ -9,7 +10,6 @@ import {
   StatusCode,
 } from "../../../src/base/errors.ts";
 import { BatchChannel } from "../../../src/client/connection/batchChannel.ts";
-import type { UnaryMethod } from "../../../src/server/api/call.ts";
 import { turnsUntil } from "../../support/turns.ts";
 import {
   attach,

@@ -1,9 +1,9 @@
 // The client leaves a member that is connected but cannot commit.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { UnaryMethod } from "../../../src/api/call.ts";
 import { Term } from "../../../src/base/brand.ts";
 import { errNoLeader, errStopped, errTimeout, errUnhealthy } from "../../../src/base/errors.ts";
-import type { UnaryMethod } from "../../../src/server/api/call.ts";
 import { turnsUntil } from "../../support/turns.ts";
 import { bytes, echo, first, put, range, silent, text, watchPath, world } from "../fakeMember.ts";
 import { start } from "./balancedClient.ts";

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { MessageChannel, type MessagePort } from "node:worker_threads";
+import type { UnaryCall, UnaryMethod } from "../../../src/api/call.ts";
 import { type MemberId, Term } from "../../../src/base/brand.ts";
 import { emptyBytes } from "../../../src/base/bytes.ts";
 import {
@@ -21,7 +22,6 @@ import { type Fence, fenceCodec, fencePath } from "../../../src/protocol/orderin
 import { encodeTxnRequest } from "../../../src/protocol/proto/encodeRequests.ts";
 import { Malformed } from "../../../src/protocol/proto/reader.ts";
 import { Writer } from "../../../src/protocol/proto/writer.ts";
-import type { UnaryCall, UnaryMethod } from "../../../src/server/api/call.ts";
 import { BatchServer } from "../../../src/server/listener/batchServer.ts";
 import { overMessagePort } from "../../../src/server/listener/sessionPort.ts";
 import { turnsUntil } from "../../support/turns.ts";

@@ -12,7 +12,7 @@ import { metricsPage } from "../../../src/backup/metrics.ts";
 import { Cluster } from "../../../src/quorlet.ts";
 import { writeAgreement } from "../../../src/server/metrics/agreementFamilies.ts";
 import { writeExpiringClients } from "../../../src/server/metrics/doctorFamilies.ts";
-import { MetricsText } from "../../../src/server/metrics/text.ts";
+import { MetricsText } from "../../../src/telemetry/metricsText.ts";
 import { differingPeer } from "../../generate/fullMetricsPages.ts";
 import { GatewayClient } from "../../support/clients/gatewayClient.ts";
 import { parseMetrics } from "../../support/metricsPage.ts";

@@ -8,7 +8,7 @@ import { Cluster, type MemberHandle, op } from "../../../src/quorlet.ts";
 import { GrpcStats } from "../../../src/server/grpc/stats.ts";
 import { constantFamilies } from "../../../src/server/metrics/constantFamilies.ts";
 import { writeGrpc } from "../../../src/server/metrics/grpcFamilies.ts";
-import { MetricsText } from "../../../src/server/metrics/text.ts";
+import { MetricsText } from "../../../src/telemetry/metricsText.ts";
 import { GatewayClient, type GatewayResponse } from "../../support/clients/gatewayClient.ts";
 import { WatchClient } from "../../support/clients/watchClient.ts";
 import { type Family, numberOf, parseMetrics } from "../../support/metricsPage.ts";

@@ -11,7 +11,7 @@ import { encodeLeaseGrantRequest } from "../../../src/protocol/proto/leaseCodec.
 import { Writer } from "../../../src/protocol/proto/writer.ts";
 import { putRequest } from "../../../src/simulator/clients/requests.ts";
 import { CommandKind } from "../../../src/state/apply/command.ts";
-import { LocalServer, message } from "../../server/api/localServer.ts";
+import { LocalServer, message } from "../../api/localServer.ts";
 import type { LocalCluster } from "../../support/localCluster.ts";
 import {
   changeLeader,

@@ -9,7 +9,7 @@ import { decodeMessage, frameKind } from "../../../src/member/peer/messageFrame.
 import type { PeerMessage } from "../../../src/member/peer/messages.ts";
 import { thisThread } from "../../../src/server/host/memory/idleMemory.ts";
 import { writeSnapshots } from "../../../src/server/metrics/memberFamilies.ts";
-import { MetricsText } from "../../../src/server/metrics/text.ts";
+import { MetricsText } from "../../../src/telemetry/metricsText.ts";
 import { type Frame, LocalCluster } from "../../support/localCluster.ts";
 import { type Family, numberOf, parseMetrics } from "../../support/metricsPage.ts";
 import { assertEqualStates, compact, hashOf, kindOf, put, watchAll } from "../support.ts";

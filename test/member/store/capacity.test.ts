@@ -1,6 +1,7 @@
 // Quotas of prefixes that do not fit, and floods of leases.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { shortageWarnings } from "../../../src/api/quotaWarnings.ts";
 import { MemberId } from "../../../src/base/brand.ts";
 import { errTooManyLeases } from "../../../src/base/errors.ts";
 import { features } from "../../../src/base/features.ts";
@@ -8,7 +9,6 @@ import { quotaRequest } from "../../../src/protocol/proto/configCodec.ts";
 import { encodeDeleteRangeRequest } from "../../../src/protocol/proto/encodeRequests.ts";
 import { encodeLeaseGrantRequest } from "../../../src/protocol/proto/leaseCodec.ts";
 import { Writer } from "../../../src/protocol/proto/writer.ts";
-import { shortageWarnings } from "../../../src/server/api/quotaWarnings.ts";
 import { CommandKind } from "../../../src/state/apply/command.ts";
 import { LocalCluster } from "../../support/localCluster.ts";
 import { compact, kindOf, propose, put } from "../support.ts";

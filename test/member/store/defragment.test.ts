@@ -15,10 +15,10 @@ import {
 import { copyRowsMax } from "../../../src/member/store/storeCopy.ts";
 import { StoreLocks } from "../../../src/member/store/storeLocks.ts";
 import { writeOperations } from "../../../src/server/metrics/doctorFamilies.ts";
-import { MetricsText } from "../../../src/server/metrics/text.ts";
 import { Table } from "../../../src/storage/engine.ts";
 import { MemoryBackend } from "../../../src/storage/memory/memoryBackend.ts";
 import { MemoryEngine } from "../../../src/storage/memory/memoryEngine.ts";
+import { MetricsText } from "../../../src/telemetry/metricsText.ts";
 import { command } from "../../state/apply/support.ts";
 import { numbered } from "../../storage/lmdb/storeFixture.ts";
 import { assertEqualStates, compact, hashOf, kindOf, put } from "../support.ts";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import type { EtcdError } from "../../../src/base/errors.ts";
 import type { Member } from "../../../src/member/member.ts";
 import { writeDefrag } from "../../../src/server/metrics/memberFamilies.ts";
-import { MetricsText } from "../../../src/server/metrics/text.ts";
+import { MetricsText } from "../../../src/telemetry/metricsText.ts";
 import { LocalCluster } from "../../support/localCluster.ts";
 import { numberOf, parseMetrics } from "../../support/metricsPage.ts";
 import { kindOf, put } from "../support.ts";

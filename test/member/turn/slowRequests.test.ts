@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { bindMethods } from "../../../src/api/methods.ts";
 import { MemberId } from "../../../src/base/brand.ts";
 import type { Log, LogFields } from "../../../src/base/ports.ts";
 import { RateLimitedLog } from "../../../src/base/rateLimitedLog.ts";
@@ -11,14 +12,13 @@ import { pacedLinesMax, pacedMs } from "../../../src/member/turn/pacedLog.ts";
 import { Pending } from "../../../src/member/turn/pending.ts";
 import { RequestTimes } from "../../../src/member/turn/requestTimes.ts";
 import { requestTextMax } from "../../../src/protocol/proto/requestText.ts";
-import { bindMethods } from "../../../src/server/api/methods.ts";
 import { CommandKind } from "../../../src/state/apply/command.ts";
 import type { Table } from "../../../src/storage/engine.ts";
 import {
   MemoryEngine,
   type MemoryEngineOptions,
 } from "../../../src/storage/memory/memoryEngine.ts";
-import { FakeCall } from "../../server/api/fakeMember.ts";
+import { FakeCall } from "../../api/fakeMember.ts";
 import { callUnary } from "../../support/lentMessages.ts";
 import { LocalCluster } from "../../support/localCluster.ts";
 import { encodeMessage } from "../../support/messages.ts";

@@ -1,13 +1,8 @@
 // An HTTP/2 server on a free port, with methods for protocol tests.
 import type { TestContext } from "node:test";
+import type { MethodTable, StreamCall, StreamHandler, UnaryCall } from "../../../src/api/call.ts";
 import { EtcdError, StatusCode } from "../../../src/base/errors.ts";
 import type { MemoryLimits } from "../../../src/base/memory/memoryLimits.ts";
-import type {
-  MethodTable,
-  StreamCall,
-  StreamHandler,
-  UnaryCall,
-} from "../../../src/server/api/call.ts";
 import { Listener, type ListenerOptions } from "../../../src/server/listener/listener.ts";
 import { clientMemory } from "./memoryHost.ts";
 

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { freePorts } from "../../../bench/harness/ports.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { MemberId } from "../../../src/base/brand.ts";
-import { PkiDirectory } from "../../../src/server/enrollment/pkiDirectory.ts";
+import { PkiDirectory } from "../../../src/pki/pkiDirectory.ts";
 import { PeerNetwork } from "../../../src/server/host/peerNetwork.ts";
 import { turnsUntil } from "../../support/turns.ts";
 

@@ -7,15 +7,15 @@ import { test } from "node:test";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { MemberId } from "../../../src/base/brand.ts";
 import { decodeIfKind } from "../../../src/member/peer/messageFrame.ts";
+import { hashSecret, TokenStore } from "../../../src/pki/tokenStore.ts";
+import { TrustIndex } from "../../../src/pki/trustIndex.ts";
+import { emptyTrust } from "../../../src/pki/trustState.ts";
 import {
   AttemptLimiter,
   attemptAddressesMax,
   attemptWindowMs,
 } from "../../../src/server/enrollment/attemptLimiter.ts";
 import { TokenExchange } from "../../../src/server/enrollment/tokenExchange.ts";
-import { hashSecret, TokenStore } from "../../../src/server/enrollment/tokenStore.ts";
-import { TrustIndex } from "../../../src/server/enrollment/trustIndex.ts";
-import { emptyTrust } from "../../../src/server/enrollment/trustState.ts";
 
 const record = { hash: hashSecret("secret"), expiresMs: Date.now() + 3_600_000, revoked: false };
 const revoked = { ...record, revoked: true };

@@ -3,7 +3,7 @@ import { cpSync } from "node:fs";
 import type { TestContext } from "node:test";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { silentLog } from "../../../src/base/ports.ts";
-import { PkiDirectory } from "../../../src/server/enrollment/pkiDirectory.ts";
+import { PkiDirectory } from "../../../src/pki/pkiDirectory.ts";
 import { TrustStore } from "../../../src/server/enrollment/trustStore.ts";
 
 export const hourMs = 3_600_000;

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import protobuf from "protobufjs";
 import descriptorTypes from "protobufjs/ext/descriptor.js";
-import type { MethodTable, StreamCall } from "../../../src/server/api/call.ts";
+import type { MethodTable, StreamCall } from "../../../src/api/call.ts";
 import { withReflection } from "../../../src/server/grpc/reflection.ts";
 import { sendToStream } from "../../support/lentMessages.ts";
 

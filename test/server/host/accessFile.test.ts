@@ -17,8 +17,8 @@ import { test } from "node:test";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { systemClock } from "../../../src/base/system.ts";
 import { AccessFile } from "../../../src/server/host/accessFile.ts";
-import { checkEveryMs } from "../../../src/server/logging/logFile.ts";
-import { requestLogReopen } from "../../../src/server/logging/reopen.ts";
+import { checkEveryMs } from "../../../src/telemetry/logFile.ts";
+import { requestLogReopen } from "../../../src/telemetry/reopen.ts";
 import { turnsUntil } from "../../support/turns.ts";
 
 const folder = tempDir();

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LoopDelay, samplingMs } from "../../../src/server/metrics/loopDelay.ts";
-import { MetricsText } from "../../../src/server/metrics/text.ts";
+import { MetricsText } from "../../../src/telemetry/metricsText.ts";
 
 test("sampling starts with a scrape and stops when scrapes stop", (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });

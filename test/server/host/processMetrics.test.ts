@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { writeProcess } from "../../../src/server/metrics/process.ts";
-import { MetricsText } from "../../../src/server/metrics/text.ts";
+import { MetricsText } from "../../../src/telemetry/metricsText.ts";
 
 function pageWithoutProc(): string {
   const text = new MetricsText();

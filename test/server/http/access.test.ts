@@ -9,9 +9,9 @@ import {
   isOriginAllowed,
   toOrigin,
 } from "../../../src/server/http/access.ts";
-import { certificateUsers, webSocketUser } from "../../../src/server/http/clientCertificate.ts";
 import type { HttpRequest } from "../../../src/server/http/exchange.ts";
 import { SiteRules } from "../../../src/server/inspect/siteRules.ts";
+import { certificateUsers, webSocketUser } from "../../../src/server/tls/clientCertificate.ts";
 
 const requestOf = (headers: Record<string, string>, more: Partial<HttpRequest> = {}): HttpRequest =>
   ({ header: (name: string) => headers[name], isSecure: false, ...more }) as HttpRequest;

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { connect } from "node:net";
 import { test } from "node:test";
-import type { MethodTable } from "../../../src/server/api/call.ts";
+import type { MethodTable } from "../../../src/api/call.ts";
 import { defaultHttpLimits } from "../../../src/server/http/exchange.ts";
 import type { UpgradeHandler } from "../../../src/server/http/http1.ts";
 import { textPage } from "../../../src/server/http/pages.ts";

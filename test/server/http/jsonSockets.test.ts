@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { type ClientOptions, WebSocket } from "ws";
-import type { MethodTable, StreamCall, UnaryCall } from "../../../src/server/api/call.ts";
+import type { MethodTable, StreamCall, UnaryCall } from "../../../src/api/call.ts";
 import type { AccessRules } from "../../../src/server/http/access.ts";
 import type { HttpLimits } from "../../../src/server/http/exchange.ts";
 import { openHttpFrontend } from "../../../src/server/listener/httpFrontend.ts";

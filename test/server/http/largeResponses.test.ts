@@ -3,12 +3,12 @@
 import assert from "node:assert/strict";
 import { connect } from "node:http2";
 import { type TestContext, test } from "node:test";
+import type { UnaryCall } from "../../../src/api/call.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { findMessage } from "../../../src/protocol/proto/descriptors.ts";
 import { encodeHeaderIds } from "../../../src/protocol/proto/encodeResponses.ts";
 import { encodeTxnParts } from "../../../src/protocol/proto/rangeParts.ts";
 import { Writer } from "../../../src/protocol/proto/writer.ts";
-import type { UnaryCall } from "../../../src/server/api/call.ts";
 import { DeadlineWheel } from "../../../src/server/grpc/deadlines.ts";
 import { ChunkedResponse } from "../../../src/server/http/chunkedResponse.ts";
 import { defaultHttpLimits, type HttpReply } from "../../../src/server/http/exchange.ts";

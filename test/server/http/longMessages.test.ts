@@ -1,11 +1,11 @@
 // Over HTTP/1.1, a long message of a stream is one chunk, within the limits on memory.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { StreamCall } from "../../../src/api/call.ts";
 import { fullMemoryLimits } from "../../../src/base/memory/memoryLimits.ts";
 import { defaultHttp2Limits } from "../../../src/protocol/http2/limits.ts";
 import { ClientMemory } from "../../../src/protocol/memory/clientMemory.ts";
 import { ResponseCapacity } from "../../../src/protocol/memory/responseCapacity.ts";
-import type { StreamCall } from "../../../src/server/api/call.ts";
 import { SocketMemories } from "../../../src/server/http/socketMemory.ts";
 import { clientMemory } from "../../protocol/http2/memoryHost.ts";
 import { Raw } from "../../support/clients/rawConnection.ts";

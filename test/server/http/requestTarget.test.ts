@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { type ClientHttp2Session, connect } from "node:http2";
 import { type TestContext, test } from "node:test";
-import type { MethodTable } from "../../../src/server/api/call.ts";
+import type { MethodTable } from "../../../src/api/call.ts";
 import type { AccessRules } from "../../../src/server/http/access.ts";
 import { textPage } from "../../../src/server/http/pages.ts";
 import { cleanPath, readTarget } from "../../../src/server/http/requestTarget.ts";

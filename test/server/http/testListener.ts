@@ -1,12 +1,7 @@
 // A listener whose calls the test handles itself, for requests over raw sockets.
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
-import type {
-  MethodTable,
-  StreamCall,
-  StreamHandler,
-  UnaryCall,
-} from "../../../src/server/api/call.ts";
+import type { MethodTable, StreamCall, StreamHandler, UnaryCall } from "../../../src/api/call.ts";
 import type { AccessRules } from "../../../src/server/http/access.ts";
 import type { HttpLimits } from "../../../src/server/http/exchange.ts";
 import type { UpgradeHandler } from "../../../src/server/http/http1.ts";

@@ -1,8 +1,8 @@
 // Known pitfalls of JSON and HTTP servers: each gets a prompt error, and the server keeps running.
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import type { UnaryCall } from "../../../src/api/call.ts";
 import { findMethod } from "../../../src/protocol/proto/descriptors.ts";
-import type { UnaryCall } from "../../../src/server/api/call.ts";
 import type { AccessRules } from "../../../src/server/http/access.ts";
 import { JsonReader } from "../../../src/server/http/jsonReader.ts";
 import { openHttpFrontend } from "../../../src/server/listener/httpFrontend.ts";

@@ -1,11 +1,11 @@
 // A member works for the page only while one is open and keeps up.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { StreamCall } from "../../../src/api/call.ts";
 import { Histogram } from "../../../src/base/collections/histogram.ts";
 import { Prng } from "../../../src/base/prng.ts";
-import type { StreamCall } from "../../../src/server/api/call.ts";
+import { sampleMs } from "../../../src/protocol/inspect/protocol.ts";
 import { Activity } from "../../../src/server/inspect/activity.ts";
-import { sampleMs } from "../../../src/server/inspect/protocol.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
 import { drawConfig } from "../../../src/simulator/seedConfig.ts";
 

@@ -5,11 +5,11 @@ import { Prng } from "../../../src/base/prng.ts";
 import { op } from "../../../src/client/kv/txn.ts";
 import { Cluster } from "../../../src/cluster/cluster.ts";
 import { enableTestUsers } from "../../../src/cluster/testing/users.ts";
+import { inspectPath, type Slice } from "../../../src/protocol/inspect/protocol.ts";
 import { encodePairRequest } from "../../../src/protocol/proto/authCodec.ts";
 import { Writer } from "../../../src/protocol/proto/writer.ts";
 import { changesPerSampleMax } from "../../../src/server/inspect/activity.ts";
 import { itemsMax } from "../../../src/server/inspect/budget.ts";
-import { inspectPath, type Slice } from "../../../src/server/inspect/protocol.ts";
 import { gather, inspect } from "../../../src/ui/live/inspect.ts";
 import { pageChannel, sampleOf } from "./pageCalls.ts";
 

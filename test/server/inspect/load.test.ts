@@ -1,21 +1,20 @@
 // Sampling, naming and merging of the load report, with a virtual clock.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { heldLeasesMax, LeaseHolders } from "../../../src/api/leases/leaseHolders.ts";
+import { CallObservers, type EndedRequest } from "../../../src/api/observers/callObservers.ts";
+import { summarizers, summaryKeyBytesMax } from "../../../src/api/observers/requestSummary.ts";
 import { LeaseId } from "../../../src/base/brand.ts";
 import { withPrefix } from "../../../src/base/collections/intervals.ts";
 import { errNoSpace, errTooManyRequests } from "../../../src/base/errors.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import type { MemberService } from "../../../src/member/service.ts";
+import {
+  defaultLoadRequest,
+  type LoadRequest,
+  mergeLoad,
+} from "../../../src/protocol/inspect/loadReport.ts";
 import { encode, type Fields } from "../../../src/protocol/proto/message.ts";
-import { heldLeasesMax, LeaseHolders } from "../../../src/server/api/leases/leaseHolders.ts";
-import {
-  CallObservers,
-  type EndedRequest,
-} from "../../../src/server/api/observers/callObservers.ts";
-import {
-  summarizers,
-  summaryKeyBytesMax,
-} from "../../../src/server/api/observers/requestSummary.ts";
 import {
   LoadMonitor,
   type LoadSources,
@@ -23,13 +22,8 @@ import {
   loadReport,
   rowsPerMeasureMax,
 } from "../../../src/server/inspect/load.ts";
-import {
-  defaultLoadRequest,
-  type LoadRequest,
-  mergeLoad,
-} from "../../../src/server/inspect/loadReport.ts";
 import { LoadSampler, samplesPerSliceMax } from "../../../src/server/inspect/loadSampler.ts";
-import { FakeMember } from "../api/fakeMember.ts";
+import { FakeMember } from "../../api/fakeMember.ts";
 
 const seed = Number(process.env.QUORLET_SEED ?? 1);
 

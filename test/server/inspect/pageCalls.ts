@@ -6,7 +6,7 @@ import { dialWith, type WebSocketClass } from "../../../src/client/connection/br
 import type { Channel, Credentials } from "../../../src/client/connection/channel.ts";
 import { SocketChannel } from "../../../src/client/connection/socketChannel.ts";
 import type { Cluster } from "../../../src/cluster/cluster.ts";
-import { type ActivitySample, inspectPath } from "../../../src/server/inspect/protocol.ts";
+import { type ActivitySample, inspectPath } from "../../../src/protocol/inspect/protocol.ts";
 
 export function pageChannel(
   { endpoints }: Pick<Cluster, "endpoints">,

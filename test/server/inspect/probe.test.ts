@@ -2,12 +2,12 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { bindMethods } from "../../../src/api/methods.ts";
 import { encode } from "../../../src/protocol/proto/message.ts";
-import { bindMethods } from "../../../src/server/api/methods.ts";
 import { Probe } from "../../../src/server/inspect/probe.ts";
+import { FakeCall } from "../../api/fakeMember.ts";
 import { callUnary } from "../../support/lentMessages.ts";
 import { LocalCluster } from "../../support/localCluster.ts";
-import { FakeCall } from "../api/fakeMember.ts";
 
 test("a put that the state machine rejects is not counted as a write", () => {
   const cluster = new LocalCluster(1);

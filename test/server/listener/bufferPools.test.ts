@@ -10,8 +10,8 @@ import { runInNewContext } from "node:vm";
 import { joinBytes } from "../../../src/base/bytes.ts";
 import { connectionPreface, Flag, FrameType, Setting } from "../../../src/protocol/http2/frames.ts";
 import { Listener } from "../../../src/server/listener/listener.ts";
+import { LocalServer, message } from "../../api/localServer.ts";
 import { frameBytes, grpcHeaders, grpcMessage, setting } from "../../protocol/http2/rawPeer.ts";
-import { LocalServer, message } from "../api/localServer.ts";
 
 setFlagsFromString("--expose-gc");
 const collectGarbage: () => void = runInNewContext("gc");

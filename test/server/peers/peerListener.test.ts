@@ -5,7 +5,7 @@ import { connect, Socket } from "node:net";
 import { type TestContext, test } from "node:test";
 import { connect as connectTls } from "node:tls";
 import { silentLog } from "../../../src/base/ports.ts";
-import { ConnectionLimit } from "../../../src/server/peers/connectionLimit.ts";
+import { ConnectionLimit } from "../../../src/net/connectionLimit.ts";
 import {
   helloMsMax,
   listenForPeers,

@@ -12,12 +12,12 @@ import { WebSocket } from "ws";
 import { MemberId } from "../../../src/base/brand.ts";
 import { type Log, silentLog } from "../../../src/base/ports.ts";
 import { Prng } from "../../../src/base/prng.ts";
+import { ConnectionLimit } from "../../../src/net/connectionLimit.ts";
 import { dial } from "../../../src/net/dial.ts";
 import { sentBytesMax } from "../../../src/net/tunnelStream.ts";
 import { innerUrl, tunnelProtocols, tunnelTo } from "../../../src/net/tunnelUrl.ts";
+import { enrollmentPath, joinProtocol } from "../../../src/pki/protocol.ts";
 import { systemTimers } from "../../../src/protocol/http2/timers.ts";
-import { enrollmentPath, joinProtocol } from "../../../src/server/enrollment/protocol.ts";
-import { ConnectionLimit } from "../../../src/server/peers/connectionLimit.ts";
 import { fetchMembers } from "../../../src/server/peers/fetchMembers.ts";
 import {
   helloMsMax,
@@ -25,13 +25,13 @@ import {
   type PeerAcceptor,
   type PeerListenerOptions,
 } from "../../../src/server/peers/peerListener.ts";
-import { outgoingHint } from "../../../src/server/peers/setupHints.ts";
 import { SocketLink } from "../../../src/server/peers/socket.ts";
 import {
   acceptTunnels,
   anonymousBytesMax,
   anonymousMessagesMax,
 } from "../../../src/server/peers/tunnelAcceptor.ts";
+import { outgoingHint } from "../../../src/server/rejections/setupHints.ts";
 import { PeerTls } from "../../../src/server/tls/peerTls.ts";
 import { CertificateFolder, hasOpenssl, noOpensslReason } from "../../support/certificates.ts";
 import { skipFileFor } from "../../support/needs.ts";

@@ -4,8 +4,8 @@ import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import { createServer } from "node:tls";
+import { issueCertificate, yearMs } from "../../../src/pki/issue.ts";
 import { certificateError } from "../../../src/server/tls/certificatePolicy.ts";
-import { issueCertificate, yearMs } from "../../../src/server/tls/issue.ts";
 import { send } from "../../../src/setup/request.ts";
 
 test("both ends report the dates of an expired certificate and their own time", async (t) => {

@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { createSecureContext } from "node:tls";
+import { readCertificates, readPair } from "../../../src/net/certificateFiles.ts";
 import { issuersOfSystem, lacksSystemIssuers } from "../../../src/net/systemIssuers.ts";
-import { readCertificates, readPair } from "../../../src/server/tls/certificateFiles.ts";
 import { RevocationLists } from "../../../src/server/tls/revocation.ts";
 import { CertificateFolder, hasOpenssl, noOpensslReason } from "../../support/certificates.ts";
 

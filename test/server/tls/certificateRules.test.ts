@@ -7,16 +7,12 @@ import { test } from "node:test";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { silentLog } from "../../../src/base/ports.ts";
 import { loadX509 } from "../../../src/base/x509Library.ts";
+import { type CertificateRequest, issueCertificate, yearMs } from "../../../src/pki/issue.ts";
 import {
   type CertificatePolicy,
   certificateError,
   requiresClientCert,
 } from "../../../src/server/tls/certificatePolicy.ts";
-import {
-  type CertificateRequest,
-  issueCertificate,
-  yearMs,
-} from "../../../src/server/tls/issue.ts";
 import { PeerTls } from "../../../src/server/tls/peerTls.ts";
 import { RevocationLists } from "../../../src/server/tls/revocation.ts";
 import { socketWith } from "./fakeSocket.ts";

@@ -13,8 +13,8 @@ import { type TestContext, test } from "node:test";
 import { type ConnectionOptions, connect as connectTls, type TLSSocket } from "node:tls";
 import { Client, credentials } from "@grpc/grpc-js";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
+import type { MethodTable, UnaryCall } from "../../../src/api/call.ts";
 import type { LogFields } from "../../../src/base/ports.ts";
-import type { MethodTable, UnaryCall } from "../../../src/server/api/call.ts";
 import { openHttpFrontend } from "../../../src/server/listener/httpFrontend.ts";
 import {
   Listener,

@@ -3,11 +3,11 @@
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import type { StreamHandler, UnaryCall } from "../../../src/api/call.ts";
+import { bindMethods } from "../../../src/api/methods.ts";
 import type { EtcdError } from "../../../src/base/errors.ts";
 import { encode } from "../../../src/protocol/proto/message.ts";
 import { markHeader, type StagesReport, stagesPath } from "../../../src/protocol/stages.ts";
-import type { StreamHandler, UnaryCall } from "../../../src/server/api/call.ts";
-import { bindMethods } from "../../../src/server/api/methods.ts";
 import { DiskCounters } from "../../../src/server/metrics/diskCounters.ts";
 import { replaceMethod } from "../../../src/server/tracing/replaceMethod.ts";
 import {

@@ -30,14 +30,14 @@ export const backgroundMutants: readonly Mutant[] = [
   {
     name: "a lock call does not report that its key was queued",
     trap,
-    file: "src/server/api/locks/waiter.ts",
+    file: "src/api/locks/waiter.ts",
     find: `      call: this.call,\n`,
     replace: ``,
   },
   {
     name: "a cancelled read keeps its revision",
     trap,
-    file: "src/server/api/reads/readDriver.ts",
+    file: "src/api/reads/readDriver.ts",
     find: `    if (this.#state !== "running") this.steps?.return();\n`,
     replace: ``,
   },

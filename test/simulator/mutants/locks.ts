@@ -4,9 +4,9 @@ import { lostReleases, queuedReleases, shortWaits } from "./lockFocuses.ts";
 import type { Mutant, Patch } from "./mutant.ts";
 
 const trap = "own";
-const file = "src/server/api/locks/waiter.ts";
-const claim = "src/server/api/locks/claim.ts";
-const claims = "src/server/api/locks/claims.ts";
+const file = "src/api/locks/waiter.ts";
+const claim = "src/api/locks/claim.ts";
+const claims = "src/api/locks/claims.ts";
 
 /**
  * On members with this role, a call that may have overtaken a release accepts the key that it

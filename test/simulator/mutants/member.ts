@@ -106,7 +106,7 @@ export const memberMutants: readonly Mutant[] = [
   {
     name: "a lock is granted without checking that its lease is alive",
     trap: "lock handed out although its lease had expired",
-    file: "src/server/api/locks/waiter.ts",
+    file: "src/api/locks/waiter.ts",
     find: `    else if (this.#hasWaited) this.#confirm(claim, place);\n`,
     replace: ``,
     focus: lateExpiries,

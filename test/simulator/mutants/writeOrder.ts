@@ -146,7 +146,7 @@ export const writeOrderMutants: readonly Mutant[] = [
   {
     name: "a write that a fence cancels after it was sent promises no effect",
     trap: "own",
-    file: "src/server/api/sessionWrites.ts",
+    file: "src/api/sessionWrites.ts",
     find: "this.fail(errTimeoutLeaderFail);",
     replace: 'this.fail({ ...errTimeoutLeaderFail, message: "etcdserver: no leader" });',
     focus: lateFrames,

@@ -4,6 +4,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
+import { Headers } from "../../../src/api/header.ts";
+import { KvService } from "../../../src/api/kv/kv.ts";
 import { errCanceled, errKeyNotFound } from "../../../src/base/errors.ts";
 import {
   type CompareResults,
@@ -12,12 +14,10 @@ import {
 } from "../../../src/protocol/proto/compareResults.ts";
 import { CompareResult, CompareTarget, type TxnRequest } from "../../../src/protocol/proto/kv.ts";
 import { Writer } from "../../../src/protocol/proto/writer.ts";
-import { Headers } from "../../../src/server/api/header.ts";
-import { KvService } from "../../../src/server/api/kv/kv.ts";
 import { changedRowsMax } from "../../../src/state/apply/checkedCompares.ts";
 import { CommandKind } from "../../../src/state/apply/command.ts";
 import { LongCompares } from "../../../src/state/read/longCompares.ts";
-import { FakeCall, FakeMember } from "../../server/api/fakeMember.ts";
+import { FakeCall, FakeMember } from "../../api/fakeMember.ts";
 import { callUnary } from "../../support/lentMessages.ts";
 import { scaled } from "../../support/scale.ts";
 import {

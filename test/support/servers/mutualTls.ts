@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { Cluster } from "../../../src/cluster/cluster.ts";
 import type { ClusterOptions } from "../../../src/cluster/clusterOptions.ts";
-import { issueCertificate } from "../../../src/server/tls/issue.ts";
+import { issueCertificate } from "../../../src/pki/issue.ts";
 import { ownCtl } from "../../cli/testEnvironment.ts";
 
 const validMs = 86_400_000;

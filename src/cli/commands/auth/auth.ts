@@ -6,7 +6,7 @@ import { badArguments } from "../../../admin/failure.ts";
 import { EtcdError, errRootRoleNotExist, errUserNotFound } from "../../../base/errors.ts";
 import { escapeControls } from "../../../base/text/controlCharacters.ts";
 import { shellWord } from "../../../base/text/shellWord.ts";
-import { commonNameIn } from "../../../server/tls/remoteCertificate.ts";
+import { commonNameIn } from "../../../net/remoteCertificate.ts";
 import { type Call, command } from "../../command.ts";
 import { callAuth } from "./changeAuth.ts";
 

@@ -7,13 +7,14 @@
 // A proxy runs in the members' threads, so it works while a test blocks the main thread.
 
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
+import { binding } from "../../../net/bindError.ts";
 import { listenOn } from "../../../net/listen.ts";
 import type {
   ProxyBinding,
   ProxyCommand,
   ProxyConditions,
   ProxyCounters,
-} from "../../faultProxy/protocol.ts";
+} from "../../../protocol/faultProxy.ts";
 import { ProxyConnection } from "../../faultProxy/proxyConnection.ts";
 import { proxyMethods } from "../../faultProxy/proxyMethods.ts";
 import { ClientSocketServer } from "../../listener/clientSocketServer.ts";
@@ -22,7 +23,6 @@ import { Listener } from "../../listener/listener.ts";
 import { describeMemberFailure } from "../failure.ts";
 import type { HostResources } from "../resources.ts";
 import type { RunningMember } from "../startup.ts";
-import { binding } from "./bindError.ts";
 import { bindClientListeners } from "./clientListeners.ts";
 
 /** Further connections are closed at once. Each needs three file descriptors. */

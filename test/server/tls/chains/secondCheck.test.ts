@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createSecureContext } from "node:tls";
-import { incomingHint, outgoingHint } from "../../../../src/server/peers/setupHints.ts";
+import { incomingHint, outgoingHint } from "../../../../src/server/rejections/setupHints.ts";
 import {
   type CertificatePolicy,
   certificateError,

@@ -3,10 +3,10 @@ import { once } from "node:events";
 import type { AddressInfo, Socket } from "node:net";
 import type { TestContext } from "node:test";
 import { createServer, type TLSSocket } from "node:tls";
+import type { CertificatePair } from "../../../../src/net/certificateFiles.ts";
 import { dial } from "../../../../src/net/dial.ts";
 import { innerUrl, type TunnelRoute, tunnelTo } from "../../../../src/net/tunnelUrl.ts";
 import { acceptTunnels } from "../../../../src/server/peers/tunnelAcceptor.ts";
-import type { CertificatePair } from "../../../../src/server/tls/certificateFiles.ts";
 
 export interface Call {
   /** Whether any response has arrived. */

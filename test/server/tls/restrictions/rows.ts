@@ -3,7 +3,7 @@ import type { X509Certificate } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { tempDir } from "../../../../bench/harness/tempDir.ts";
-import type { CertificatePair } from "../../../../src/server/tls/certificateFiles.ts";
+import type { CertificatePair } from "../../../../src/net/certificateFiles.ts";
 import {
   altNames,
   basicConstraints,

@@ -2,7 +2,7 @@
 // entryPoints.test.ts fails if the source gains a way that this table lacks.
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import type { CertificatePair } from "../../../../src/server/tls/certificateFiles.ts";
+import type { CertificatePair } from "../../../../src/net/certificateFiles.ts";
 import { findEtcdRelease } from "../../../support/servers/etcd.ts";
 import { type Member, startParts, startProcess } from "./members.ts";
 import { call } from "./remoteEnds.ts";

@@ -1,6 +1,6 @@
 // The columns of the table: each way on which a member meets a remote certificate.
 import type { TestContext } from "node:test";
-import type { CertificatePair } from "../../../../src/server/tls/certificateFiles.ts";
+import type { CertificatePair } from "../../../../src/net/certificateFiles.ts";
 import type { Member } from "./members.ts";
 import { call, serve } from "./remoteEnds.ts";
 import type { Role } from "./rows.ts";

@@ -1,9 +1,0 @@
-// Loads libraries at first use, so that a process that does not need one
-// neither reads nor parses it.
-import { loadPackage } from "../base/loadPackage.ts";
-
-export const loadJwt = (): typeof import("fast-jwt") => loadPackage("fast-jwt");
-
-export const loadYaml = (): typeof import("yaml") => loadPackage("yaml");
-
-export const loadProperties = (): typeof import("dot-properties") => loadPackage("dot-properties");
