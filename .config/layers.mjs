@@ -34,11 +34,12 @@ const allowedImports = {
   setup: [...clusterLayers, "restore", "backup"],
   gateway: ["base", "telemetry", "net", "protocol", "client"],
   admin: [...belowServer, "client", "cluster", "restore", "backup", "setup"],
-  cli: [...setupLayers, "gateway", "admin", "bench"],
+  launch: [...setupLayers, "gateway", "admin", "cli", "bench"],
+  cli: [...setupLayers, "gateway", "admin", "launch", "bench"],
   simulator: serverLayers,
   ui: ["base", "protocol", "member", "client", "admin"],
-  src: [...clusterLayers, "setup", "cli"],
-  bench: [...clusterLayers, "restore", "backup", "admin", "cli", "src"],
+  src: [...clusterLayers, "setup", "launch", "cli"],
+  bench: [...clusterLayers, "restore", "backup", "admin", "launch", "cli", "src"],
   workers: [...serverLayers, "simulator", "bench"],
 };
 

@@ -3,6 +3,7 @@
 import type { ClusterConnection } from "../admin/connection/clusterConnection.ts";
 import type { CommandText } from "../admin/text/commandText.ts";
 import type { Client } from "../client/client.ts";
+import type { ServerFlagTable } from "../launch/flags/serverFlag.ts";
 import type { CommandIo } from "./environment.ts";
 import {
   type FlagTable,
@@ -10,7 +11,6 @@ import {
   type ParsedLine,
   parseFlagValues,
 } from "./flags/clientSyntax.ts";
-import type { ServerFlagTable } from "./flags/serverFlag.ts";
 import type { Globals } from "./globals.ts";
 import type { Report } from "./output/report.ts";
 

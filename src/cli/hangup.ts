@@ -25,7 +25,7 @@ export function explainHangup(): void {
   process.once("SIGHUP", async () => {
     const isHandled = process.listenerCount("SIGHUP") > 0;
     try {
-      const { printWarning } = await import("./serve/print.ts");
+      const { printWarning } = await import("../launch/serve/print.ts");
       // The terminal or the reader of the pipe may be gone.
       process.stderr.on("error", () => {});
       printWarning("received SIGHUP; to outlive its terminal, start the command with setsid");

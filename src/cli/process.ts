@@ -1,6 +1,7 @@
 // Runs the command in its own process, with real streams, signals and an exit code.
 
 import { Failure } from "../admin/failure.ts";
+import { hideSecrets } from "../launch/serve/processName.ts";
 import { type ClientLine, isKeyValueLine } from "./clientLine.ts";
 import { explainHangup } from "./hangup.ts";
 import { exactArguments } from "./input/processInput.ts";
@@ -8,7 +9,6 @@ import { isLongRunning } from "./longRunning.ts";
 import { StandardOutput } from "./output/standardOutput.ts";
 import { processIo } from "./processIo.ts";
 import { run } from "./run.ts";
-import { hideSecrets } from "./serve/processName.ts";
 
 export async function runInProcess(line: ClientLine): Promise<void> {
   if (isLongRunning(line)) explainHangup();

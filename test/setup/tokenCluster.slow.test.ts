@@ -6,7 +6,7 @@ import { after, test } from "node:test";
 import { formCluster } from "../../bench/harness/formCluster.ts";
 import { freePorts } from "../../bench/harness/ports.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
-import { runSetup } from "../../src/cli/setup/run.ts";
+import { runSetup } from "../../src/launch/setup/run.ts";
 import { verifyMember } from "../../src/setup/enroll.ts";
 import { formatToken, newSecret, parseToken } from "../../src/setup/joinToken.ts";
 import { LocalMember } from "../../src/setup/localMember.ts";

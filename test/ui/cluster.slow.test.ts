@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import type { Browser } from "playwright-core";
-import { devConfig } from "../../src/cli/serve/dev.ts";
-import { startDev } from "../../src/cli/serve/devCluster.ts";
 import { Cluster } from "../../src/cluster/cluster.ts";
 import { enableTestUsers } from "../../src/cluster/testing/users.ts";
+import { devConfig } from "../../src/launch/serve/dev.ts";
+import { startDev } from "../../src/launch/serve/devCluster.ts";
 import { Server } from "../support/servers/server.ts";
 import { retryTransient, turnsUntil } from "../support/turns.ts";
 import { launch, skip, Tab } from "./browser.ts";

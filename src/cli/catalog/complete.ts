@@ -1,12 +1,13 @@
 // Suggests words for the end of an incomplete command line.
+
+import { splitOperands } from "../../launch/flags/serverSyntax.ts";
+import { flagsOfCommand } from "../../launch/serve/commandFlags.ts";
+import { serverFlags } from "../../launch/serve/flags.ts";
 import { clientLine, toolAliases } from "../clientLine.ts";
 import type { Tool } from "../command.ts";
 import { completeFlag, startingWith } from "../flags/completeFlag.ts";
 import type { FlagTable } from "../flags/flag.ts";
-import { splitOperands } from "../flags/serverSyntax.ts";
 import { addClientFlags, globalFlags } from "../globals.ts";
-import { flagsOfCommand } from "../serve/commandFlags.ts";
-import { serverFlags } from "../serve/flags.ts";
 import { groups } from "./commandGroups.ts";
 import { buildCommandTree, commandsOf } from "./commandTree.ts";
 import { findCommand, nextWords } from "./findCommand.ts";

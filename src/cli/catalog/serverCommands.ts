@@ -1,8 +1,9 @@
 // The commands that run, set up or measure a cluster. They are in the server's bundle, so a row
 // does not import its handler: serve/server.ts and setup/run.ts have one for each name.
+
+import { gatewayFlags } from "../../launch/gateway/flags.ts";
+import { setupCommands } from "../../launch/setup/commandTable.ts";
 import type { CommandRow, CommandTable } from "../command.ts";
-import { gatewayFlags } from "../gateway/flags.ts";
-import { setupCommands } from "../setup/commandTable.ts";
 
 export const serverCommands = {
   dev: {

@@ -80,7 +80,7 @@ async function localConnection(globals: Globals, { dataDir, given }: LocalFlags)
   const other = ["cacert", "cert", "key", "discovery-srv"].find((flag) => given.has(flag));
   if (other !== undefined) throw badArguments(`--${other} cannot be used with --data-dir`);
 
-  const { localAccess } = await import("../setup/localAccess.ts");
+  const { localAccess } = await import("../../launch/setup/localAccess.ts");
   const access = await localAccess(dataDir);
   return given.has("endpoints") ? { ...access, endpoints: globals.endpoints } : access;
 }

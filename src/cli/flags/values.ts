@@ -1,6 +1,6 @@
 // Parses the values of settings: Go's numbers and bools, and YAML's spellings of them.
 import { parseDuration } from "../../base/time/duration.ts";
-import type { ServerFlag } from "./serverFlag.ts";
+import type { ServerFlag } from "../../launch/flags/serverFlag.ts";
 
 /** @returns undefined for an invalid value, as the other functions here do. */
 export function parseBool(text: string): boolean | undefined {

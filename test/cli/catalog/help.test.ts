@@ -10,9 +10,9 @@ import { commandsByPurpose } from "../../../src/cli/catalog/commandGroups.ts";
 import { buildCommandTree } from "../../../src/cli/catalog/commandTree.ts";
 import { overview } from "../../../src/cli/catalog/help.ts";
 import { serverCommands } from "../../../src/cli/catalog/serverCommands.ts";
-import { formatServerHelp } from "../../../src/cli/serve/help.ts";
-import { setupCommands } from "../../../src/cli/setup/commandTable.ts";
-import { runSetup } from "../../../src/cli/setup/run.ts";
+import { formatServerHelp } from "../../../src/launch/serve/help.ts";
+import { setupCommands } from "../../../src/launch/setup/commandTable.ts";
+import { runSetup } from "../../../src/launch/setup/run.ts";
 import { serverEntry } from "../../support/paths.ts";
 import { ownCtl } from "../testEnvironment.ts";
 
