@@ -47,8 +47,9 @@ const modulesWithoutCycles = ["server"];
 
 const relativeImport = /\b(?:from|import)\s*\(?\s*"(\.\.?\/[^"]+)"/g;
 
+const sourceFiles = ["src", "bench", "workers"].flatMap(listSourceFiles);
 const violations = [
-  ...["src", "bench", "workers"].flatMap(listSourceFiles).flatMap(findViolations),
+  ...sourceFiles.flatMap(findViolations),
   ...modulesWithoutCycles.flatMap(findFolderCycles),
 ];
 for (const violation of violations) console.error(violation);
@@ -88,7 +89,7 @@ function findFolderCycles(module) {
    * @type {Map<string, Map<string, string>>}
    */
   const imports = new Map();
-  for (const file of listSourceFiles(`src/${module}`)) {
+  for (const file of sourceFiles.filter((path) => moduleOf(path) === module)) {
     for (const path of listImports(file)) {
       if (moduleOf(path) !== module || folderOf(path) === folderOf(file)) continue;
       const ofFolder = imports.getOrInsertComputed(folderOf(file), () => new Map());

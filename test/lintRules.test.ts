@@ -50,11 +50,30 @@ test("an import is reported unless its module is listed for the importer", () =>
   assert.equal(status, 1);
   assert.deepEqual(stderr.trim().split("\n"), [
     "src/added/file.ts: the module added is not listed",
-    'src/base/upwards.ts: base may not import raft ("../raft/log.ts")',
-    'src/cli/commands/unlisted.ts: cli may not import added ("../../added/file.ts")',
-    'src/client/kv/entryPoint.ts: client may not import src ("../../quorlet.ts")',
-    'bench/tests.ts: bench may not import test ("../test/support/paths.ts")',
+    "src/base/upwards.ts: base may not import raft (src/raft/log.ts)",
+    "src/cli/commands/unlisted.ts: cli may not import added (src/added/file.ts)",
+    "src/client/kv/entryPoint.ts: client may not import src (src/quorlet.ts)",
+    "bench/tests.ts: bench may not import test (test/support/paths.ts)",
     "The allowed imports are listed in .config/layers.mjs.",
+  ]);
+});
+
+test("a cycle between the folders of a large module is reported", () => {
+  const root = createProject({
+    "src/server/grpc/a.ts": 'import "../http/b.ts"; import "../tls/d.ts";',
+    "src/server/http/b.ts": 'import "../c.ts"; import "../tls/d.ts";',
+    "src/server/c.ts": 'import type { E } from "./grpc/e.ts";',
+  });
+
+  const options = { cwd: root, encoding: "utf8" } as const;
+  const { status, stderr } = spawnSync(process.execPath, [".config/layers.mjs"], options);
+
+  assert.equal(status, 1);
+  assert.deepEqual(stderr.trim().split("\n").slice(0, -1), [
+    "A cycle of folders:",
+    "  src/server/c.ts imports src/server/grpc/e.ts",
+    "  src/server/grpc/a.ts imports src/server/http/b.ts",
+    "  src/server/http/b.ts imports src/server/c.ts",
   ]);
 });
 

@@ -17,7 +17,7 @@ export interface CpuChange {
 type Side = readonly Pick<CpuBreakdown, "sampleUs" | "modules" | "functions">[];
 
 /** The code that records stages runs only with --explain, and only in builds that have it. */
-const recordingFiles = /^server\/(tracing\/|api\/(observers\/)?(callObservers|requestSummary)\.ts)/;
+const recordingFiles = /^server\/tracing\/|\bapi\/(observers\/)?(callObservers|requestSummary)\.ts/;
 
 export function functionChanges(first: Side, second: Side): readonly CpuChange[] {
   return findChanges(first, second, ({ functions }) =>

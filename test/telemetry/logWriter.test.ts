@@ -81,7 +81,7 @@ test("the last lines of a thread that has ended are kept", async (t) => {
 
 test("a process exits although nobody reads its stderr", async (t) => {
   const urlOf = (name: string): string =>
-    import.meta.url.replace(/test(\/server\/logging\/)logWriter\.test/, `src$1${name}`);
+    import.meta.url.replace(/test(\/telemetry\/)logWriter\.test/, `src$1${name}`);
   const script = `
     import { LogWriter } from "${urlOf("logWriter")}";
     import { feedWriter } from "${urlOf("outputs")}";

@@ -9,7 +9,7 @@ const quickWallSecMax = 5;
  * Modules whose tests start no cluster of processes. They decide for files that have no record yet.
  */
 const usuallyQuick =
-  /^test\/(base|protocol|raft|state|storage|member|server\/(api|grpc)|cli\/serve)\//;
+  /^test\/(base|protocol|raft|state|storage|member|api|server\/grpc|launch\/serve)\//;
 
 function readRecord(): Readonly<Record<string, FileCost>> {
   return existsSync(recordFile) ? JSON.parse(readFileSync(recordFile, "utf8")) : {};

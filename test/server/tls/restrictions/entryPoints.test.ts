@@ -28,7 +28,7 @@ const entryPoints: Readonly<Record<string, EntryPoint>> = {
   "setup/autojoin/platform.ts": { calls: 1, exemption: "calls the API of Kubernetes" },
 };
 
-const folders = ["launch/serve", "cluster", "restore", "server", "setup"];
+const folders = ["api", "launch/serve", "cluster", "pki", "restore", "server", "setup"];
 const dialling =
   /(?<![\w#]|\w\.)(dial|dialBytes|viaDial|httpRequest|secureStream|fetch|new WebSocket)\((?!\))/g;
 /** These count only in a file that can use them with TLS. */
