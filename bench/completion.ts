@@ -1,7 +1,7 @@
 // Shell completion of the words after `quorlet bench`.
 import type { Command, Option } from "commander";
-import { completeFlag, startingWith } from "../src/cli/flags/completeFlag.ts";
-import type { Flag } from "../src/cli/flags/flag.ts";
+import { completeFlag, startingWith } from "../src/commandLine/flags/completeFlag.ts";
+import type { Flag } from "../src/commandLine/flags/flag.ts";
 
 /**
  * @param words the last one is incomplete.

@@ -2,8 +2,8 @@
 
 import { constants } from "node:os";
 import { errorMessage, isError } from "../src/base/builtins.ts";
-import { stopSignals } from "../src/cli/hangup.ts";
-import { fitToTerminal } from "../src/cli/output/terminalMessage.ts";
+import { stopSignals } from "../src/cli/io/hangup.ts";
+import { fitToTerminal } from "../src/cli/io/terminalMessage.ts";
 
 /** Tasks that must complete before an early exit. */
 export const exitTasks = new Set<() => Promise<void>>();

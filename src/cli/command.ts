@@ -3,8 +3,7 @@
 import type { ClusterConnection } from "../admin/connection/clusterConnection.ts";
 import type { CommandText } from "../admin/text/commandText.ts";
 import type { Client } from "../client/client.ts";
-import type { ServerFlagTable } from "../launch/flags/serverFlag.ts";
-import type { CommandIo } from "./environment.ts";
+import type { ServerFlagTable } from "../commandLine/flags/serverFlag.ts";
 import {
   type FlagTable,
   type FlagValues,
@@ -12,6 +11,7 @@ import {
   parseFlagValues,
 } from "./flags/clientSyntax.ts";
 import type { Globals } from "./globals.ts";
+import type { CommandIo } from "./io/environment.ts";
 import type { Report } from "./output/report.ts";
 
 /** "quorlet" is the short form, with more detailed messages than etcd's. */

@@ -7,7 +7,7 @@ import { after, test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { failedExportLine } from "../../src/admin/import/formatNames.ts";
-import { startDevCluster } from "../../src/launch/serve/devCluster.ts";
+import { startDevCluster } from "../../src/launch/dev/devCluster.ts";
 import { type Client, Cluster, connect } from "../../src/quorlet.ts";
 import { Etcd, findEtcd, noEtcdReason } from "../support/servers/etcd.ts";
 import { ownCtl } from "./testEnvironment.ts";

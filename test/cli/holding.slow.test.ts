@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { after, test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
-import { listProcesses } from "../../src/cli/processList.ts";
+import { listProcesses } from "../../src/cli/io/processList.ts";
 import { Cluster } from "../../src/quorlet.ts";
 import { noProc } from "../support/needs.ts";
 import { serverEntry } from "../support/paths.ts";

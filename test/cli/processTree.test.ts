@@ -4,8 +4,8 @@ import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
-import { listFromPs } from "../../src/cli/processList.ts";
-import { terminateTree } from "../../src/cli/processTree.ts";
+import { listFromPs } from "../../src/cli/io/processList.ts";
+import { terminateTree } from "../../src/cli/io/processTree.ts";
 import { noProc } from "../support/needs.ts";
 
 const lacks = (program: string): string | false =>

@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { stringToBytes } from "../../src/admin/text/byteStrings.ts";
-import type { CommandIo } from "../../src/cli/environment.ts";
-import { execute } from "../../src/cli/execute.ts";
-import { LineReader } from "../../src/cli/input/lineReader.ts";
-import { run } from "../../src/cli/run.ts";
+import type { CommandIo } from "../../src/cli/io/environment.ts";
+import { execute } from "../../src/cli/io/execute.ts";
+import { LineReader } from "../../src/cli/io/lineReader.ts";
+import { run } from "../../src/cli/program/run.ts";
 import type { EtcdctlResponse } from "../support/clients/etcdctl.ts";
 
 export interface OwnCall {

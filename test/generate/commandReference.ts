@@ -3,7 +3,7 @@
 import { commandDetails, type Detail } from "../../src/cli/catalog/commandDetails.ts";
 import { buildCommandTree } from "../../src/cli/catalog/commandTree.ts";
 import type { CommandRow } from "../../src/cli/command.ts";
-import type { FlagTable } from "../../src/cli/flags/flag.ts";
+import type { FlagTable } from "../../src/commandLine/flags/flag.ts";
 import {
   blocks,
   code,

@@ -1,5 +1,5 @@
 // Markdown for the generated pages of the manual.
-import type { Flag, FlagTable } from "../../src/cli/flags/flag.ts";
+import type { Flag, FlagTable } from "../../src/commandLine/flags/flag.ts";
 
 export const code = (text: string): string => `\`${text}\``;
 

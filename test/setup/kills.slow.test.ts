@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { StartError } from "../../src/base/startError.ts";
 import { parseMembers } from "../../src/cluster/joining.ts";
-import { reporter } from "../../src/launch/setup/reporter.ts";
+import { reporter } from "../../src/launch/output/reporter.ts";
 import { discardRemoved } from "../../src/setup/autojoin/volume.ts";
 import type { Phase } from "../../src/setup/phase.ts";
 import { plannedIn } from "../../src/setup/setupRecord.ts";

@@ -1,6 +1,7 @@
 // What `COMMAND --help` and the manual's list of commands say beyond a command's summary and flags.
+
+import { twoColumns, wrap } from "../../commandLine/flags/helpLayout.ts";
 import { settingTable } from "../../protocol/config/settings.ts";
-import { twoColumns, wrap } from "../flags/helpLayout.ts";
 
 /** A paragraph, or a list of terms with their meanings. */
 export type Detail = string | readonly (readonly [term: string, meaning: string])[];

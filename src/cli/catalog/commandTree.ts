@@ -1,12 +1,12 @@
 // The tree of all commands, from which help, suggestions and completion derive. A row's name is its
 // path in the tree, such as "lease grant".
 
-import { toolAliases } from "../clientLine.ts";
+import { serverCommands } from "../../commandLine/catalog/serverCommands.ts";
+import { toolAliases } from "../../commandLine/clientLine.ts";
 import type { ClientRow, CommandRow, CommandTable, Tool } from "../command.ts";
 import { backupCommands } from "./backupCommands.ts";
 import { commands } from "./commandTable.ts";
 import { offlineCommands } from "./offlineCommands.ts";
-import { serverCommands } from "./serverCommands.ts";
 
 /** The commands that `run` executes. etcdctl 3.5 also has the commands for snapshot files. */
 export function commandsOf(tool: Tool): CommandTable<ClientRow> {

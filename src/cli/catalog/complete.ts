@@ -1,17 +1,17 @@
 // Suggests words for the end of an incomplete command line.
 
-import { splitOperands } from "../../launch/flags/serverSyntax.ts";
-import { flagsOfCommand } from "../../launch/serve/commandFlags.ts";
-import { serverFlags } from "../../launch/serve/flags.ts";
-import { clientLine, toolAliases } from "../clientLine.ts";
+import { flagsOfCommand } from "../../commandLine/catalog/commandFlags.ts";
+import { isServerWord } from "../../commandLine/catalog/serverCommands.ts";
+import { serverFlags } from "../../commandLine/catalog/serverFlags.ts";
+import { clientLine, toolAliases } from "../../commandLine/clientLine.ts";
+import { completeFlag, startingWith } from "../../commandLine/flags/completeFlag.ts";
+import type { FlagTable } from "../../commandLine/flags/flag.ts";
+import { splitOperands } from "../../commandLine/flags/serverSyntax.ts";
 import type { Tool } from "../command.ts";
-import { completeFlag, startingWith } from "../flags/completeFlag.ts";
-import type { FlagTable } from "../flags/flag.ts";
 import { addClientFlags, globalFlags } from "../globals.ts";
 import { groups } from "./commandGroups.ts";
 import { buildCommandTree, commandsOf } from "./commandTree.ts";
 import { findCommand, nextWords } from "./findCommand.ts";
-import { isServerWord } from "./serverCommands.ts";
 
 /**
  * @param words the words of the line, of which the last is incomplete.

@@ -1,13 +1,13 @@
 // Help texts: the list of commands, the flags of each one, and suggestions for misspelled words.
 
 import { ExitCode } from "../../admin/failure.ts";
-import { toolAliases } from "../clientLine.ts";
+import { toolAliases } from "../../commandLine/clientLine.ts";
+import { type FlagTable, nearestFlag } from "../../commandLine/flags/flag.ts";
+import { flagSection, twoColumns, wrap } from "../../commandLine/flags/helpLayout.ts";
 import { type Tool, type Topic, topics } from "../command.ts";
-import type { CommandIo } from "../environment.ts";
 import { parseLine, UnknownFlagError, UsageError } from "../flags/clientSyntax.ts";
-import { type FlagTable, nearestFlag } from "../flags/flag.ts";
-import { flagSection, twoColumns, wrap } from "../flags/helpLayout.ts";
 import { globalFlags, helpFlag } from "../globals.ts";
+import type { CommandIo } from "../io/environment.ts";
 import { detailSections } from "./commandDetails.ts";
 import { groupHelp, groups, unknownCommand } from "./commandGroups.ts";
 import { buildCommandTree, commandsOf } from "./commandTree.ts";

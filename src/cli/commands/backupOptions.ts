@@ -12,9 +12,9 @@ import { SnapshotFileError } from "../../restore/snapshotFile.ts";
 import { BoltFileError } from "../../storage/bolt/fileReader.ts";
 import type { Call } from "../command.ts";
 import { command } from "../command.ts";
-import type { CommandIo } from "../environment.ts";
 import { type FlagTable, UsageError } from "../flags/clientSyntax.ts";
 import { parseProxyFlag } from "../globals.ts";
+import type { CommandIo } from "../io/environment.ts";
 import { ProgressLine } from "../output/progressLine.ts";
 
 /** Without a terminal, progress is printed as a line at this interval. */

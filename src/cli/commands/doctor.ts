@@ -7,7 +7,7 @@ import { examineMembers, surveyAfterComparison } from "../../admin/doctor/examin
 import { Inquiry } from "../../admin/doctor/inquiry.ts";
 import { assessTolerance } from "../../admin/doctor/quorum.ts";
 import { badArguments, Failure } from "../../admin/failure.ts";
-import { isInitAuthority } from "../../launch/setup/rotationAdvice.ts";
+import { isInitAuthority } from "../../setup/rotationAdvice.ts";
 import { type Call, command } from "../command.ts";
 import { problemLines, reportLines } from "../doctor/report.ts";
 import { diagnoseSeveral } from "../doctor/severalClustersReport.ts";

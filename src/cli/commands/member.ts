@@ -70,7 +70,7 @@ export const remove = command({}, async (call) => {
   const { cacert } = call.globals();
   const isLocal = (await call.memberDirectory()) !== undefined;
   if (!isLocal && cacert === "") return;
-  const { isInitAuthority, rotationAdvice } = await import("../../launch/setup/rotationAdvice.ts");
+  const { isInitAuthority, rotationAdvice } = await import("../../setup/rotationAdvice.ts");
   if (isLocal || isInitAuthority(cacert)) {
     for (const line of rotationAdvice.split("\n")) call.io.writeError(line);
   }

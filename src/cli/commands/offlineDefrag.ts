@@ -7,8 +7,8 @@ import { defragmentDataDir } from "../../restore/defragment.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import { EngineFault } from "../../storage/engineFault.ts";
 import { command } from "../command.ts";
-import type { CommandIo } from "../environment.ts";
 import { type FlagTable, UsageError } from "../flags/clientSyntax.ts";
+import type { CommandIo } from "../io/environment.ts";
 import { ProgressLine } from "../output/progressLine.ts";
 
 const flags = {

@@ -6,9 +6,9 @@ import type { Credentials } from "../../client/connection/channel.ts";
 import { parseEndpoint } from "../../net/endpoint.ts";
 import { withoutLogin } from "../../net/proxyRules.ts";
 import type { Tool } from "../command.ts";
-import type { CommandIo } from "../environment.ts";
 import { type Globals, globalFlags, parseProxyFlag, toEtcdctlVariable } from "../globals.ts";
 import { requireUtf8 } from "../input/words.ts";
+import type { CommandIo } from "../io/environment.ts";
 import { readTlsFiles, withIssuers } from "./tlsFiles.ts";
 
 /** The value of --data-dir, and the other flags on the command line. */
@@ -80,7 +80,7 @@ async function localConnection(globals: Globals, { dataDir, given }: LocalFlags)
   const other = ["cacert", "cert", "key", "discovery-srv"].find((flag) => given.has(flag));
   if (other !== undefined) throw badArguments(`--${other} cannot be used with --data-dir`);
 
-  const { localAccess } = await import("../../launch/setup/localAccess.ts");
+  const { localAccess } = await import("./localAccess.ts");
   const access = await localAccess(dataDir);
   return given.has("endpoints") ? { ...access, endpoints: globals.endpoints } : access;
 }

@@ -56,7 +56,7 @@ export async function findHostMember(
   const dataDir = environment.ETCD_DATA_DIR || serviceDataDir;
   if (!existsSync(dataDir) || Object.keys(environment).some(maySelectCluster)) return undefined;
 
-  const { servesDefaultEndpoint } = await import("../../launch/setup/localAccess.ts");
+  const { servesDefaultEndpoint } = await import("./localAccess.ts");
   return (await servesDefaultEndpoint(dataDir)) ? dataDir : undefined;
 }
 

@@ -8,7 +8,7 @@ import type { Tolerance } from "../../admin/doctor/quorum.ts";
 import { operationText } from "../../admin/metrics/operations.ts";
 import { alignedLines } from "../../admin/text/columns.ts";
 import { escapeControls } from "../../base/text/controlCharacters.ts";
-import { wrap } from "../flags/helpLayout.ts";
+import { wrap } from "../../commandLine/flags/helpLayout.ts";
 
 const nameWidthMax = 16;
 /** A wider matrix continues in another block. */

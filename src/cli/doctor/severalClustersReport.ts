@@ -7,8 +7,8 @@ import { assessTolerance, type Tolerance } from "../../admin/doctor/quorum.ts";
 import { severalClustersProblems } from "../../admin/doctor/severalClusters.ts";
 import type { SurveyedCluster } from "../../admin/doctor/survey.ts";
 import { escapeControls } from "../../base/text/controlCharacters.ts";
+import { wrap } from "../../commandLine/flags/helpLayout.ts";
 import { idsText } from "../../protocol/clusterIds.ts";
-import { wrap } from "../flags/helpLayout.ts";
 import type { Report } from "../output/report.ts";
 import { memberTable, problemLines, skippedLines } from "./report.ts";
 

@@ -1,6 +1,6 @@
 // Keeps lines that are printed later as bytes, outside the JavaScript heap.
 
-import type { CommandIo } from "../environment.ts";
+import type { CommandIo } from "../io/environment.ts";
 
 const chunkCharacters = 1 << 16;
 

@@ -2,7 +2,7 @@
 
 import { sizeText } from "../../base/text/sizeText.ts";
 import { estimateRemainingMs, percentText } from "../../base/time/remainingTime.ts";
-import type { CommandIo } from "../environment.ts";
+import type { CommandIo } from "../io/environment.ts";
 
 const everyMs = 200;
 const clearLine = "\r\x1b[K";

@@ -6,7 +6,7 @@ import { isError } from "../../base/builtins.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { keepIfNotSuperseded } from "../../restore/previousSnapshot.ts";
 import { syncHandle, syncParent } from "../../storage/syncDirectory.ts";
-import type { CommandIo } from "../environment.ts";
+import type { CommandIo } from "../io/environment.ts";
 import { ProgressLine } from "./progressLine.ts";
 
 export type WriteSnapshot<T> = (file: FileHandle, progress: ProgressLine) => Promise<T>;

@@ -2,7 +2,7 @@
 import { Failure } from "../../admin/failure.ts";
 import { quoted } from "../../admin/text/goText.ts";
 import { type EtcdVersion, etcdVersions, withoutPatch } from "../../base/etcdVersion.ts";
-import type { CommandIo } from "../environment.ts";
+import type { CommandIo } from "../io/environment.ts";
 
 const variable = "QUORLET_ETCDCTL_VERSION";
 /** Scripts cut the output of `endpoint status` by position, and 3.6 has moved its columns. */

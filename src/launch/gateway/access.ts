@@ -5,9 +5,9 @@ import { readTlsFiles, type TlsFlags, withIssuers } from "../../cli/connection/t
 import type { Credentials } from "../../client/connection/channel.ts";
 import type { TlsOptions } from "../../client/connection/tlsOptions.ts";
 import { directoryFlags } from "../../client/credentialDirectory.ts";
+import { usageError } from "../../commandLine/flags/serverSyntax.ts";
 import type { Access } from "../../gateway/follow/memberSession.ts";
-import { usageError } from "../flags/serverSyntax.ts";
-import type { Settings } from "../serve/settings.ts";
+import type { Settings } from "../settings/settings.ts";
 
 /**
  * No file is read yet, because the gateway must also forward if it cannot read them.

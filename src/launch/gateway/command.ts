@@ -2,22 +2,22 @@
 import { keepYoungGenerationSmall } from "../../base/v8Flags.ts";
 import { findServiceManager } from "../../cluster/serviceManager.ts";
 import { GracefulShutdown } from "../../cluster/shutdownSignals.ts";
+import { gatewayFlags, observerFlags } from "../../commandLine/catalog/gatewayFlags.ts";
+import { flagNames } from "../../commandLine/flags/flagName.ts";
+import { parseLine, splitOperands, usageError } from "../../commandLine/flags/serverSyntax.ts";
+import { parseServerUrl } from "../../commandLine/flags/urls.ts";
+import { nameProcess } from "../../commandLine/processName.ts";
 import { startGateway } from "../../gateway/start.ts";
 import { isWildcard } from "../../gateway/upstreams.ts";
 import { type Address, addressText, parseAddress } from "../../net/address.ts";
 import { setDefaultProxy } from "../../net/proxyRules.ts";
-import { flagNames } from "../flags/flagName.ts";
-import { parseLine, splitOperands, usageError } from "../flags/serverSyntax.ts";
 import { serveHealthSocket } from "../image/healthSocket.ts";
-import { readHttpProxy } from "../serve/httpProxy.ts";
-import { printWarning } from "../serve/print.ts";
-import { nameProcess } from "../serve/processName.ts";
-import { readLine, Settings } from "../serve/settings.ts";
-import { parseServerUrl } from "../serve/urls.ts";
+import { printWarning } from "../output/print.ts";
+import { readHttpProxy } from "../settings/httpProxy.ts";
+import { readLine, Settings } from "../settings/settings.ts";
 import { printVariables } from "../setup/loginVariables.ts";
 import { readAccess } from "./access.ts";
 import { findUpstreams } from "./findUpstreams.ts";
-import { gatewayFlags, observerFlags } from "./flags.ts";
 
 /** @param args the arguments after "gateway". */
 export async function runGateway(args: readonly string[]): Promise<void> {

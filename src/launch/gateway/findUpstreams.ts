@@ -6,13 +6,13 @@ import { ConfigError } from "../../base/configError.ts";
 import { namingFile } from "../../base/fileError.ts";
 import { discoverEndpoints } from "../../cli/connection/srvEndpoints.ts";
 import { withIssuers } from "../../cli/connection/tlsFiles.ts";
-import { splitCommaList } from "../../cli/flags/values.ts";
 import { directoryFlags } from "../../client/credentialDirectory.ts";
+import { splitCommaList } from "../../commandLine/flags/serverValues.ts";
 import { dialStepMsMax, parseUpstream, type Upstream } from "../../gateway/upstreams.ts";
 import { dial } from "../../net/dial.ts";
 import { resolveSrv } from "../../net/srvLookup.ts";
-import { printWarning } from "../serve/print.ts";
-import type { Settings } from "../serve/settings.ts";
+import { printWarning } from "../output/print.ts";
+import type { Settings } from "../settings/settings.ts";
 
 type SrvResolver = (name: string) => Promise<readonly SrvRecord[]>;
 

@@ -9,10 +9,10 @@ import { attempt } from "../../base/attempt.ts";
 import { errorCode } from "../../base/builtins.ts";
 import { ConfigError } from "../../base/configError.ts";
 import { serviceDataDir } from "../../cli/connection/target.ts";
+import { type Container, findMount, isImage } from "../../cluster/container.ts";
+import type { FlagName } from "../../commandLine/flags/flagName.ts";
 import { inspectDataDir, isInUse, pkiName } from "../../storage/directory/dataDir.ts";
-import type { FlagName } from "../flags/flagName.ts";
-import type { Settings } from "../serve/settings.ts";
-import { type Container, findMount, isImage } from "./container.ts";
+import type { Settings } from "../settings/settings.ts";
 
 const etcdWorkingDirectories = ["/", "/var/lib/etcd"];
 /** A volume here may hold the data of a member whose --data-dir or --name has been left out. */

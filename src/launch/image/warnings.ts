@@ -1,6 +1,6 @@
 // Warns about defaults that have an unexpected effect in a container.
 import { isAbsolute, resolve } from "node:path";
-import { type Container, findMount } from "./container.ts";
+import { type Container, findMount } from "../../cluster/container.ts";
 import { etcdPaths } from "./directories.ts";
 
 const unreachable = "only on localhost, which published ports and other containers cannot reach";

@@ -5,7 +5,7 @@ import { ConfigError } from "../../base/configError.ts";
 import { jwtMethods } from "../../base/jwtMethods.ts";
 import { parseDuration } from "../../base/time/duration.ts";
 import type { AuthSettings, JwtSettings } from "../../server/settings.ts";
-import type { Settings } from "./settings.ts";
+import type { Settings } from "../settings/settings.ts";
 
 const jwtTtlDefault = "5m";
 

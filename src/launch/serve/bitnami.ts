@@ -3,10 +3,10 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { ConfigError } from "../../base/configError.ts";
+import { type Container, findMount, isImage } from "../../cluster/container.ts";
 import { isInUse } from "../../storage/directory/dataDir.ts";
-import { type Container, findMount, isImage } from "../image/container.ts";
+import type { Settings } from "../settings/settings.ts";
 import { resolveDataDir, type ServeConfig } from "./serve.ts";
-import type { Settings } from "./settings.ts";
 
 const volume = "/bitnami/etcd";
 const configFile = "/opt/bitnami/etcd/conf/etcd.yaml";

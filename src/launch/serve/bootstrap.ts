@@ -10,6 +10,7 @@ import { type PlannedMember, planMember, type WantedMember } from "../../cluster
 import type { ServiceManager } from "../../cluster/serviceManager.ts";
 import type { GracefulShutdown } from "../../cluster/shutdownSignals.ts";
 import { discoverMembers } from "../../cluster/srvDiscovery.ts";
+import { urlTexts } from "../../commandLine/flags/urls.ts";
 import { computeLeaseTtlSecMin } from "../../member/leases/leaseProposals.ts";
 import { resolveAllAddresses } from "../../net/nameResolver.ts";
 import { resolveSrv } from "../../net/srvLookup.ts";
@@ -17,9 +18,8 @@ import { importEtcdutlOutput } from "../../restore/etcdutlOutput.ts";
 import type { PeerUrls } from "../../server/tls/ownPeerCertificate.ts";
 import { PeerTls } from "../../server/tls/peerTls.ts";
 import { etcdDatabaseIn, isInUse, nestedName } from "../../storage/directory/dataDir.ts";
-import { printInfo, printWarning } from "./print.ts";
+import { printInfo, printWarning } from "../output/print.ts";
 import type { ServeConfig } from "./serve.ts";
-import { urlTexts } from "./urls.ts";
 
 /** Interval between progress reports during an import. */
 const progressMs = 5_000;

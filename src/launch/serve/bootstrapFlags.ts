@@ -3,13 +3,13 @@
 import { existsSync, statSync } from "node:fs";
 import { resolve } from "node:path";
 import { ConfigError } from "../../base/configError.ts";
+import { type InitialMember, initialMembers } from "../../commandLine/flags/initialMembers.ts";
+import type { ServerUrl } from "../../commandLine/flags/urls.ts";
 import { isStaged } from "../../restore/inPlace.ts";
 import { etcdDatabaseIn } from "../../storage/directory/dataDir.ts";
+import type { SettingSources, Settings } from "../settings/settings.ts";
 import { type Discovery, readDiscovery } from "./discovery.ts";
-import { type InitialMember, initialMembers } from "./initialMembers.ts";
 import { checkPeerRules } from "./peerTls.ts";
-import type { SettingSources, Settings } from "./settings.ts";
-import type { ServerUrl } from "./urls.ts";
 
 export interface BootstrapFlags {
   /**

@@ -1,7 +1,7 @@
 // The settings that restrict the certificates of callers, and their spellings.
 
-import { parseBool } from "../../cli/flags/values.ts";
-import type { FlagName } from "../flags/flagName.ts";
+import type { FlagName } from "../../commandLine/flags/flagName.ts";
+import { parseBool } from "../../commandLine/flags/serverValues.ts";
 
 /** The flags of one port. */
 export type PortFlags = Readonly<Record<keyof typeof clientFlags, FlagName>>;

@@ -2,8 +2,8 @@
 // contradiction, and then serves everyone.
 
 import { ConfigError } from "../../base/configError.ts";
+import type { Settings } from "../settings/settings.ts";
 import { limitsOf, type PortFlags, rulesOf } from "./certificateRules.ts";
-import type { Settings } from "./settings.ts";
 
 interface PortUse {
   readonly listensWithTls: boolean;

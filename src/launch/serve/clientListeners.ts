@@ -1,15 +1,15 @@
 // etcd's flags for clients: addresses, TLS, origins and host names.
 
 import { ConfigError } from "../../base/configError.ts";
+import { fileOnlySettings } from "../../commandLine/catalog/serverFlags.ts";
+import { parseServerUrl, type ServerUrl } from "../../commandLine/flags/urls.ts";
 import type { Address } from "../../net/address.ts";
 import type { ClientListeners } from "../../server/host/control.ts";
+import type { Settings } from "../settings/settings.ts";
 import { clientFlags, rulesOf } from "./certificateRules.ts";
 import { checkCertificateRules } from "./checkRules.ts";
-import { fileOnlySettings } from "./flags.ts";
-import type { Settings } from "./settings.ts";
 import { readSites } from "./sharedOptions.ts";
 import { ownValidity, tlsLimits } from "./tlsLimits.ts";
-import { parseServerUrl, type ServerUrl } from "./urls.ts";
 
 export interface ClientSettings {
   readonly listen: Address;

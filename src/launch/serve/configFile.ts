@@ -4,11 +4,11 @@ import { ConfigError } from "../../base/configError.ts";
 import { fileErrorReason } from "../../base/fileError.ts";
 import { loadYaml } from "../../base/libraries.ts";
 import { decodeText } from "../../base/text/text.ts";
-import { nearestFlag } from "../../cli/flags/flag.ts";
-import { parseInteger } from "../../cli/flags/values.ts";
-import { type FlagName, resolveFlag } from "../flags/flagName.ts";
+import { fileFlags, fileOnlySettings, serverFlags } from "../../commandLine/catalog/serverFlags.ts";
+import { nearestFlag } from "../../commandLine/flags/flag.ts";
+import { type FlagName, resolveFlag } from "../../commandLine/flags/flagName.ts";
+import { parseInteger } from "../../commandLine/flags/serverValues.ts";
 import { asksForSomething, findIntendedRule } from "./certificateRules.ts";
-import { fileFlags, fileOnlySettings, serverFlags } from "./flags.ts";
 
 /** The settings in a file. */
 export interface FileSettings {

@@ -4,8 +4,8 @@
 import { ConfigError } from "../../base/configError.ts";
 import type { RegistryAddress } from "../../cluster/registry.ts";
 import type { SrvQuery } from "../../cluster/srvDiscovery.ts";
-import type { FlagName } from "../flags/flagName.ts";
-import type { Settings } from "./settings.ts";
+import type { FlagName } from "../../commandLine/flags/flagName.ts";
+import type { Settings } from "../settings/settings.ts";
 
 export interface Discovery {
   readonly srv?: Omit<SrvQuery, "self">;

@@ -1,8 +1,8 @@
 // --feature-gates, which replaces some flags in etcd 3.6.
 
 import { ConfigError } from "../../base/configError.ts";
-import { parseBool } from "../../cli/flags/values.ts";
-import type { Settings } from "./settings.ts";
+import { parseBool } from "../../commandLine/flags/serverValues.ts";
+import type { Settings } from "../settings/settings.ts";
 
 /** Gates without effect here have the reason as their value. */
 const gates: Readonly<Record<string, "served" | string>> = {

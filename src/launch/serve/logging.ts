@@ -3,8 +3,8 @@
 import { attempt } from "../../base/attempt.ts";
 import { ConfigError } from "../../base/configError.ts";
 import type { LogOutputs, LogRotation, LogTarget } from "../../telemetry/outputs.ts";
+import type { Settings } from "../settings/settings.ts";
 import { isRecord } from "./configFile.ts";
-import type { Settings } from "./settings.ts";
 
 /** systemd writes stderr to its journal. */
 const streams: Readonly<Record<string, "stdout" | "stderr">> = {

@@ -1,14 +1,14 @@
 // etcd's --peer-… flags for TLS between members.
 
 import { ConfigError } from "../../base/configError.ts";
+import type { FlagName } from "../../commandLine/flags/flagName.ts";
+import type { ServerUrl } from "../../commandLine/flags/urls.ts";
 import { addressText } from "../../net/address.ts";
 import type { MeshEndpoint } from "../../server/host/control.ts";
-import type { FlagName } from "../flags/flagName.ts";
+import type { Settings } from "../settings/settings.ts";
 import { peerFlags, rulesOf } from "./certificateRules.ts";
 import { checkCertificateRules } from "./checkRules.ts";
-import type { Settings } from "./settings.ts";
 import { ownValidity, tlsLimits } from "./tlsLimits.ts";
-import type { ServerUrl } from "./urls.ts";
 
 /**
  * @returns undefined if no flag is set.

@@ -2,25 +2,30 @@
 
 import { ConfigError } from "../../base/configError.ts";
 import type { SoloOptions } from "../../cluster/solo.ts";
+import { electionMsMax } from "../../commandLine/catalog/serverFlags.ts";
+import type { FlagName } from "../../commandLine/flags/flagName.ts";
+import {
+  isWildcardUrl,
+  parseServerUrl,
+  type ServerUrl,
+  urlTexts,
+} from "../../commandLine/flags/urls.ts";
 import type { MemberTiming } from "../../member/events.ts";
 import type { DataCheckSettings, QuotaSettings } from "../../member/settings.ts";
 import { isTunnelUrl } from "../../net/tunnelUrl.ts";
 import { type AccessLogSettings, serverSettings } from "../../server/settings.ts";
 import type { StoreEngine } from "../../storage/engineNames.ts";
 import type { LogOutputs } from "../../telemetry/outputs.ts";
-import type { FlagName } from "../flags/flagName.ts";
+import { readHttpProxy } from "../settings/httpProxy.ts";
+import { gatherSettings, type SettingSources, type Settings } from "../settings/settings.ts";
 import { authSettings } from "./auth.ts";
 import { type BootstrapFlags, bootstrapFlags } from "./bootstrapFlags.ts";
 import { type ClientSettings, clientListeners } from "./clientListeners.ts";
 import { featureGates } from "./featureGates.ts";
-import { electionMsMax } from "./flags.ts";
-import { readHttpProxy } from "./httpProxy.ts";
 import { logOutputs } from "./logging.ts";
 import { readPeerTls } from "./peerTls.ts";
-import { gatherSettings, type SettingSources, type Settings } from "./settings.ts";
 import { initialRetentionMin, sharedOptions } from "./sharedOptions.ts";
 import { readTracing } from "./tracing.ts";
-import { isWildcardUrl, parseServerUrl, type ServerUrl, urlTexts } from "./urls.ts";
 
 /** Options that are passed to the member unchanged. */
 type MemberOptions = Omit<SoloOptions, "seed" | "self" | "listenPeers" | "listenClient">;

@@ -7,18 +7,21 @@ import { ConfigError } from "../../base/configError.ts";
 import { defaultEtcdVersion, type EtcdVersion } from "../../base/etcdVersion.ts";
 import { FileError } from "../../base/fileError.ts";
 import { orStartError, StartError } from "../../base/startError.ts";
-import type { serverCommands } from "../../cli/catalog/serverCommands.ts";
-import { programName } from "../../cli/clientLine.ts";
-import { explainHangup } from "../../cli/hangup.ts";
+import { explainHangup } from "../../cli/io/hangup.ts";
 import { ownName } from "../../cli/output/printedCommand.ts";
 import { release } from "../../cli/release.ts";
 import type { Cluster } from "../../cluster/cluster.ts";
 import type { ClusterOptions, MemberNotice } from "../../cluster/clusterOptions.ts";
+import { isImage, thisContainer } from "../../cluster/container.ts";
 import { hasAllInitialMembers } from "../../cluster/identity.ts";
 import { isSecured } from "../../cluster/securedDirectory.ts";
 import { findServiceManager, servingStatus } from "../../cluster/serviceManager.ts";
 import { GracefulShutdown } from "../../cluster/shutdownSignals.ts";
 import { SoloMember, type SoloOptions } from "../../cluster/solo.ts";
+import type { serverCommands } from "../../commandLine/catalog/serverCommands.ts";
+import type { SetupName } from "../../commandLine/catalog/setupCommands.ts";
+import { programName } from "../../commandLine/clientLine.ts";
+import { hideSecrets, nameProcess } from "../../commandLine/processName.ts";
 import { reportsPortInUse } from "../../net/bindError.ts";
 import { setDefaultProxy } from "../../net/proxyRules.ts";
 import { isTunnelUrl } from "../../net/tunnelUrl.ts";
@@ -28,12 +31,21 @@ import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import { RotatedFile } from "../../telemetry/logFile.ts";
 import { LogWriter } from "../../telemetry/logWriter.ts";
 import { requestLogReopen } from "../../telemetry/reopen.ts";
-import { isImage, thisContainer } from "../image/container.ts";
+import { type DevConfig, devConfig } from "../dev/dev.ts";
+import { firstSteps, formatServerHelp } from "../help.ts";
 import { chooseDirectories, withoutImageDefault } from "../image/directories.ts";
 import { admittingCheck, forwardHealthSocket, withHealthSocket } from "../image/healthSocket.ts";
 import { memberOnLoopback } from "../image/warnings.ts";
-import type { SetupName } from "../setup/commandTable.ts";
-import type { SecuredMember } from "../setup/securedMember.ts";
+import {
+  fitErrorsToTerminal,
+  printAsJson,
+  printError,
+  printInfo,
+  printReady,
+  printWarning,
+  table,
+} from "../output/print.ts";
+import { gatherSettings, type Settings } from "../settings/settings.ts";
 import { withStoredCertificates } from "./autoTls.ts";
 import { bitnamiWarnings, checkBitnamiVolume } from "./bitnami.ts";
 import { bootstrap, type Server } from "./bootstrap.ts";
@@ -44,32 +56,20 @@ import {
   serverCommand,
   withHelpAsFlag,
 } from "./command.ts";
-import { type DevConfig, devConfig } from "./dev.ts";
 import { manageFreedMemory } from "./freedMemory.ts";
-import { firstSteps, formatServerHelp } from "./help.ts";
 import { preferTextAtTerminal } from "./logging.ts";
-import {
-  fitErrorsToTerminal,
-  printAsJson,
-  printError,
-  printInfo,
-  printReady,
-  printWarning,
-  table,
-} from "./print.ts";
-import { hideSecrets, nameProcess } from "./processName.ts";
+import type { SecuredMember } from "./securedMember.ts";
 import { resolveDataDir, type ServeConfig, serveConfig } from "./serve.ts";
-import { gatherSettings, type Settings } from "./settings.ts";
 
 async function runDev({ warnings, scenario, ...config }: DevConfig): Promise<void> {
   for (const warning of warnings) printError(warning);
   if (scenario.command.length > 0) {
-    const { runWithCluster } = await import("./devCommand.ts");
+    const { runWithCluster } = await import("../dev/devCommand.ts");
     process.exitCode = await runWithCluster(config, scenario, printError);
     return;
   }
 
-  const { startDev } = await import("./devCluster.ts");
+  const { startDev } = await import("../dev/devCluster.ts");
   const { manager, shutdown } = setUpServerProcess();
   const exitIfAllFailed = async (): Promise<void> => {
     // The process also exits if the other members were killed.
@@ -176,7 +176,7 @@ async function openSecured(settings: Settings): Promise<SecuredMember | undefine
 
   // The default depends on the name, which the stored settings replace.
   settings.set("data-dir", { text: dataDir, source: settings.sourceOf("data-dir") });
-  const { SecuredMember } = await import("../setup/securedMember.ts");
+  const { SecuredMember } = await import("./securedMember.ts");
   return SecuredMember.open(dataDir, settings);
 }
 

@@ -7,7 +7,7 @@ import type { LogLevel } from "../../base/system.ts";
 import { parseDuration } from "../../base/time/duration.ts";
 import type { ClusterOptions } from "../../cluster/clusterOptions.ts";
 import { type AutoCompaction, newClusterRetentionMin } from "../../member/settings.ts";
-import type { Settings } from "./settings.ts";
+import type { Settings } from "../settings/settings.ts";
 
 type AlwaysSet =
   "requests" | "watchProgressMs" | "leaseReads" | "storeEngine" | "memoryBudgetBytes";

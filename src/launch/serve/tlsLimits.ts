@@ -2,9 +2,9 @@
 
 import { isRangeError } from "../../base/builtins.ts";
 import { ConfigError } from "../../base/configError.ts";
+import type { FlagName } from "../../commandLine/flags/flagName.ts";
 import { opensslCiphers, type TlsLimits, type TlsVersion } from "../../server/tls/cipherSuites.ts";
-import type { FlagName } from "../flags/flagName.ts";
-import type { Settings } from "./settings.ts";
+import type { Settings } from "../settings/settings.ts";
 
 const versions: ReadonlyMap<string, TlsVersion> = new Map([
   ["TLS1.2", "TLSv1.2"],

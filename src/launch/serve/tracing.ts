@@ -2,7 +2,7 @@
 
 import { parseAddress } from "../../net/address.ts";
 import type { TracingSettings } from "../../server/settings.ts";
-import type { Settings } from "./settings.ts";
+import type { Settings } from "../settings/settings.ts";
 
 export function readTracing(settings: Settings): TracingSettings | undefined {
   if (!settings.bool("enable-distributed-tracing")) return undefined;

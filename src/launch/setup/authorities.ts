@@ -8,8 +8,8 @@ import { Phase } from "../../pki/trustState.ts";
 import type { RotationStatus, Unconfirmed } from "../../server/enrollment/trustController.ts";
 import type { LocalMember } from "../../setup/localMember.ts";
 import { isFinal } from "../../setup/request.ts";
-import { printInfo, printWarning } from "../serve/print.ts";
-import type { Settings } from "../serve/settings.ts";
+import { printInfo, printWarning } from "../output/print.ts";
+import type { Settings } from "../settings/settings.ts";
 import { lifetimeMs } from "./setupLine.ts";
 
 const pollMs = 250;

@@ -2,6 +2,9 @@
 // cluster, and then runs `join` or `init` (docs/guide/containers.md).
 import { setTimeout as sleep } from "node:timers/promises";
 import { exitOnSignal } from "../../cluster/shutdownSignals.ts";
+import { recoveryVariables } from "../../commandLine/catalog/recoveryFlags.ts";
+import { setupCommands } from "../../commandLine/catalog/setupCommands.ts";
+import { usageError } from "../../commandLine/flags/serverSyntax.ts";
 import { errorReason } from "../../pki/protocol.ts";
 import { exportBundle } from "../../setup/authorityBundle.ts";
 import { recordCluster } from "../../setup/autojoin/clusterRecord.ts";
@@ -12,16 +15,13 @@ import { tokenSource } from "../../setup/autojoin/tokenSource.ts";
 import { checkNotMoved, discardRemoved } from "../../setup/autojoin/volume.ts";
 import type { LocalMember } from "../../setup/localMember.ts";
 import { RepeatedWarning } from "../../telemetry/repeatedWarning.ts";
-import { usageError } from "../flags/serverSyntax.ts";
+import { printInfo, printWarning } from "../output/print.ts";
+import { reporter } from "../output/reporter.ts";
 import type { ServerCommand } from "../serve/command.ts";
-import { printInfo, printWarning } from "../serve/print.ts";
-import { setupCommands } from "./commandTable.ts";
 import { readGroup } from "./groupFlags.ts";
 import { initMember, joinMember, validateFlags } from "./member.ts";
 import { prepareProductionWhenReady, wantsProduction } from "./production.ts";
-import { recoveryVariables } from "./recoveryFlags.ts";
 import { autojoinRecovery } from "./recoveryRequest.ts";
-import { reporter } from "./reporter.ts";
 import { parseSetupLine, type SetupLine } from "./setupLine.ts";
 
 const retryMs = 1_000;

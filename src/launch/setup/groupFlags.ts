@@ -1,9 +1,10 @@
 // Reads a container's place among the containers of `autojoin` from the command's flags.
+
+import { usageError } from "../../commandLine/flags/serverSyntax.ts";
 import { Coordination } from "../../setup/autojoin/coordination.ts";
 import { canonical, Group, numberedHosts } from "../../setup/autojoin/group.ts";
 import { SharedDirectory, StatefulSet, sizeMax } from "../../setup/autojoin/platform.ts";
-import { usageError } from "../flags/serverSyntax.ts";
-import type { Settings } from "../serve/settings.ts";
+import type { Settings } from "../settings/settings.ts";
 import { required } from "./setupLine.ts";
 
 export function readGroup(settings: Settings): Group {

@@ -15,7 +15,7 @@ import type { ListenerMode } from "../../server/host/control.ts";
 import { checkOpenFiles } from "../../server/host/openFiles.ts";
 import { readUserLimits } from "../../server/host/userLimitsFile.ts";
 import { logsIn } from "../../storage/directory/logPlace.ts";
-import { printWarning } from "../serve/print.ts";
+import { printWarning } from "../output/print.ts";
 import type { ServeConfig } from "../serve/serve.ts";
 import type { SetupLine } from "./setupLine.ts";
 

@@ -3,8 +3,8 @@
 import { shellWord } from "../../base/text/shellWord.ts";
 import { toEtcdctlVariable } from "../../cli/globals.ts";
 import { directoryFlags } from "../../client/credentialDirectory.ts";
+import { usageError } from "../../commandLine/flags/serverSyntax.ts";
 import { withTunnelsLast } from "../../net/tunnelUrl.ts";
-import { usageError } from "../flags/serverSyntax.ts";
 
 /** No socket can exist below /dev/null. */
 const noEndpoint = "unix:///dev/null/quorlet-credentials-failed";

@@ -3,6 +3,7 @@
 import { readFileSync } from "node:fs";
 import { readTextFile } from "../../base/text/textFile.ts";
 import { isHttpsUrl } from "../../client/credentialDirectory.ts";
+import { usageError } from "../../commandLine/flags/serverSyntax.ts";
 import { parseAddress } from "../../net/address.ts";
 import { setDefaultProxy } from "../../net/proxyRules.ts";
 import { errorReason } from "../../pki/protocol.ts";
@@ -14,20 +15,19 @@ import { type ConfiguredMember, prepareInit, prepareJoin } from "../../setup/pre
 import { prepareRecovery } from "../../setup/prepareRecovery.ts";
 import type { RecoveredMember, RecoveryRequest } from "../../setup/recoveryRequest.ts";
 import { isInUse } from "../../storage/directory/dataDir.ts";
-import { usageError } from "../flags/serverSyntax.ts";
+import { printWarning } from "../output/print.ts";
+import { reporter } from "../output/reporter.ts";
 import type { ServerCommand } from "../serve/command.ts";
-import { printWarning } from "../serve/print.ts";
+import { deriveMemberUrls } from "../serve/securedMember.ts";
 import { serveConfig } from "../serve/serve.ts";
-import { gatherSettings } from "../serve/settings.ts";
+import { applyStoredSettings } from "../serve/storedSettings.ts";
+import { gatherSettings } from "../settings/settings.ts";
 import { checkHost } from "./hostChecks.ts";
 import { memberFlags } from "./memberFlags.ts";
 import { nextSteps, type TokenChoice } from "./nextSteps.ts";
 import { prepareProduction, wantsProduction } from "./production.ts";
 import { initRecovery } from "./recoveryRequest.ts";
-import { reporter } from "./reporter.ts";
-import { deriveMemberUrls } from "./securedMember.ts";
 import { lifetimeMs, type SetupLine } from "./setupLine.ts";
-import { applyStoredSettings } from "./storedSettings.ts";
 
 export async function initMember(
   local: LocalMember,

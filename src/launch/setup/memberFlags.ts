@@ -1,15 +1,15 @@
 // Derives the configuration to store from the flags of `init` and `join`.
 
 import { resolve } from "node:path";
-import { splitCommaList } from "../../cli/flags/values.ts";
+import { serverFlags } from "../../commandLine/catalog/serverFlags.ts";
+import { type FlagName, flagEntries, flagNames } from "../../commandLine/flags/flagName.ts";
+import { usageError } from "../../commandLine/flags/serverSyntax.ts";
+import { splitCommaList } from "../../commandLine/flags/serverValues.ts";
 import { parseAddress } from "../../net/address.ts";
 import { httpsUrl, listenHost, parseHost } from "../../setup/hostName.ts";
 import type { Flags, MemberConfig } from "../../setup/setupRecord.ts";
-import { type FlagName, flagEntries, flagNames } from "../flags/flagName.ts";
-import { usageError } from "../flags/serverSyntax.ts";
-import { serverFlags } from "../serve/flags.ts";
 import { isStream } from "../serve/logging.ts";
-import type { Settings } from "../serve/settings.ts";
+import type { Settings } from "../settings/settings.ts";
 import { lifetimeMs, required, type SetupLine } from "./setupLine.ts";
 import { readTunnel } from "./tunnelFlag.ts";
 

@@ -12,7 +12,7 @@ import { isTunnelUrl } from "../../net/tunnelUrl.ts";
 import { errorReason, fieldsOf, type Json, listOf } from "../../pki/protocol.ts";
 import { parseHost } from "../../setup/hostName.ts";
 import type { LocalMember } from "../../setup/localMember.ts";
-import { printError } from "../serve/print.ts";
+import { printError } from "../output/print.ts";
 import type { SetupLine } from "./setupLine.ts";
 import { sharedFlags } from "./sharedFlags.ts";
 

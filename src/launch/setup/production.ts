@@ -3,12 +3,12 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { StartError } from "../../base/startError.ts";
 import { shellWord } from "../../base/text/shellWord.ts";
-import { splitCommaList } from "../../cli/flags/values.ts";
+import { splitCommaList } from "../../commandLine/flags/serverValues.ts";
+import { parseServerUrl } from "../../commandLine/flags/urls.ts";
 import { errorReason, fieldsOf, listOf } from "../../pki/protocol.ts";
 import type { LocalMember } from "../../setup/localMember.ts";
 import { RepeatedWarning } from "../../telemetry/repeatedWarning.ts";
-import { printInfo, printWarning } from "../serve/print.ts";
-import { parseServerUrl } from "../serve/urls.ts";
+import { printInfo, printWarning } from "../output/print.ts";
 import { withLocal } from "./remoteAccess.ts";
 import type { SetupLine } from "./setupLine.ts";
 

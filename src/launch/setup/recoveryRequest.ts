@@ -3,11 +3,15 @@ import { createHash } from "node:crypto";
 import { resolve } from "node:path";
 import { isRangeError } from "../../base/builtins.ts";
 import { parsePointInTime } from "../../base/time/pointInTime.ts";
+import {
+  autojoinRecoveryFlags,
+  recoveryFlags,
+  recoveryVariables,
+} from "../../commandLine/catalog/recoveryFlags.ts";
+import { type FlagName, flagEntries, flagNames } from "../../commandLine/flags/flagName.ts";
+import { usageError } from "../../commandLine/flags/serverSyntax.ts";
 import type { RecoveryRequest } from "../../setup/recoveryRequest.ts";
-import { type FlagName, flagEntries, flagNames } from "../flags/flagName.ts";
-import { usageError } from "../flags/serverSyntax.ts";
-import { Settings } from "../serve/settings.ts";
-import { autojoinRecoveryFlags, recoveryFlags, recoveryVariables } from "./recoveryFlags.ts";
+import { Settings } from "../settings/settings.ts";
 import type { SetupLine } from "./setupLine.ts";
 
 export function initRecovery(line: SetupLine): RecoveryRequest | undefined {

@@ -1,8 +1,8 @@
 // Chooses between --data-dir and a connection for `credentials`, and loads the client on demand.
 import { withCredentials } from "../../cli/connection/target.ts";
-import { flagNames } from "../flags/flagName.ts";
-import { usageError } from "../flags/serverSyntax.ts";
-import { connectionFlags } from "./commandTable.ts";
+import { connectionFlags } from "../../commandLine/catalog/setupCommands.ts";
+import { flagNames } from "../../commandLine/flags/flagName.ts";
+import { usageError } from "../../commandLine/flags/serverSyntax.ts";
 import type { RemoteCredentials } from "./remoteCredentials.ts";
 import type { SetupLine } from "./setupLine.ts";
 

@@ -11,8 +11,8 @@ import { utf8Text } from "../../base/bytes.ts";
 import { EtcdError, StatusCode } from "../../base/errors.ts";
 import { loadClusterSettings } from "../../cli/connection/clusterSettings.ts";
 import { parseGlobals } from "../../cli/globals.ts";
-import { StandardOutput } from "../../cli/output/standardOutput.ts";
-import { processIo } from "../../cli/processIo.ts";
+import { processIo } from "../../cli/io/processIo.ts";
+import { StandardOutput } from "../../cli/io/standardOutput.ts";
 import { type Json, parseFields } from "../../pki/protocol.ts";
 import { type CredentialsMethod, credentialsPath } from "../../protocol/credentials.ts";
 import {

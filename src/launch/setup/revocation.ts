@@ -6,7 +6,7 @@ import { escapeControls } from "../../base/text/controlCharacters.ts";
 import { type Json, listOf } from "../../pki/protocol.ts";
 import { type CertificateRecord, isTrustState } from "../../pki/trustState.ts";
 import { LocalMember } from "../../setup/localMember.ts";
-import { printInfo, printWarning, table } from "../serve/print.ts";
+import { printInfo, printWarning, table } from "../output/print.ts";
 import { unreachableIn } from "./authorities.ts";
 import { isRemote, withRemote } from "./remoteAccess.ts";
 import type { SetupLine } from "./setupLine.ts";

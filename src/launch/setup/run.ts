@@ -7,19 +7,24 @@ import { groupHelp, unknownCommand } from "../../cli/catalog/commandGroups.ts";
 import type { ServerRow } from "../../cli/command.ts";
 import { findHostMember, hostMemberNotice } from "../../cli/connection/target.ts";
 import { isSecured } from "../../cluster/securedDirectory.ts";
+import {
+  isSetupName,
+  type SetupName,
+  setupCommands,
+} from "../../commandLine/catalog/setupCommands.ts";
+import { usageError } from "../../commandLine/flags/serverSyntax.ts";
 import { CertificateFileError } from "../../net/certificateFiles.ts";
 import { EnrollmentError, errorReason } from "../../pki/protocol.ts";
 import { hashSecret, parseRecords, tokenId, tokenState } from "../../pki/tokenStore.ts";
 import { parseToken, redactTokens } from "../../setup/joinToken.ts";
 import { LocalMember } from "../../setup/localMember.ts";
 import { isFinal } from "../../setup/request.ts";
-import { usageError } from "../flags/serverSyntax.ts";
+import { rotationAdvice } from "../../setup/rotationAdvice.ts";
+import { formatCommandUsage } from "../help.ts";
+import { printInfo, printWarning, table } from "../output/print.ts";
 import type { ServerCommand } from "../serve/command.ts";
-import { formatCommandUsage } from "../serve/help.ts";
-import { printInfo, printWarning, table } from "../serve/print.ts";
 import { finishRotation, printAuthorities, rotateAuthorities } from "./authorities.ts";
 import { autojoinMember } from "./autojoin.ts";
-import { isSetupName, type SetupName, setupCommands } from "./commandTable.ts";
 import { writeCredentials } from "./credentials.ts";
 import {
   hasFailedLogin,
@@ -31,7 +36,6 @@ import { initMember, joinMember } from "./member.ts";
 import { usesDataDir } from "./remoteAccess.ts";
 import { renewCredentials } from "./renewal.ts";
 import { listCredentials, revokeCredentials } from "./revocation.ts";
-import { rotationAdvice } from "./rotationAdvice.ts";
 import { lifetimeMs, parseSetupLine, required, type SetupLine } from "./setupLine.ts";
 import { sharedFlags } from "./sharedFlags.ts";
 import { setUpService } from "./systemService.ts";
@@ -154,7 +158,7 @@ async function probe(dataDir: string): Promise<void> {
     await new LocalMember(dataDir).request("health");
     printInfo(`The member in ${dataDir} is healthy.`);
   } else {
-    const { runInProcess } = await import("../../cli/process.ts");
+    const { runInProcess } = await import("../../cli/program/process.ts");
     await runInProcess({ tool: "quorlet", args: ["endpoint", "health"] });
   }
 }

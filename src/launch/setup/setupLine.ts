@@ -1,10 +1,11 @@
 // Parses the command line of a setup command, whose operands may stand between its flags.
+
+import { flagsOfCommand } from "../../commandLine/catalog/commandFlags.ts";
+import type { FlagName } from "../../commandLine/flags/flagName.ts";
+import { parseLine, splitOperands, usageError } from "../../commandLine/flags/serverSyntax.ts";
 import { yearMs } from "../../pki/issue.ts";
-import type { FlagName } from "../flags/flagName.ts";
-import { parseLine, splitOperands, usageError } from "../flags/serverSyntax.ts";
-import { flagsOfCommand } from "../serve/commandFlags.ts";
-import { printWarning } from "../serve/print.ts";
-import { flagOfVariable, readLine, Settings } from "../serve/settings.ts";
+import { printWarning } from "../output/print.ts";
+import { flagOfVariable, readLine, Settings } from "../settings/settings.ts";
 
 export interface SetupLine {
   readonly operands: readonly string[];

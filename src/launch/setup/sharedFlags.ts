@@ -1,7 +1,7 @@
 // The flags of a member that a joining member should repeat.
 import { shellWord } from "../../base/text/shellWord.ts";
+import { serverFlags } from "../../commandLine/catalog/serverFlags.ts";
 import type { Flags } from "../../setup/setupRecord.ts";
-import { serverFlags } from "../serve/flags.ts";
 
 /** @returns words for a shell. */
 export const sharedFlags = (stored: Flags): readonly string[] =>

@@ -10,6 +10,7 @@ import { isDeepStrictEqual, promisify } from "node:util";
 import { StartError } from "../../base/startError.ts";
 import { isSecured } from "../../cluster/securedDirectory.ts";
 import { servingStatus } from "../../cluster/serviceManager.ts";
+import { usageError } from "../../commandLine/flags/serverSyntax.ts";
 import { isTunnelUrl } from "../../net/tunnelUrl.ts";
 import { errorReason } from "../../pki/protocol.ts";
 import { expandServer, saveServers } from "../../pki/serverFile.ts";
@@ -21,9 +22,8 @@ import { isInUse } from "../../storage/directory/dataDir.ts";
 import { inheritOwner } from "../../storage/fileOwner.ts";
 import { readTextFile, writeFileDurably } from "../../storage/jsonFile.ts";
 import { syncParent } from "../../storage/syncDirectory.ts";
-import { usageError } from "../flags/serverSyntax.ts";
+import { printInfo, printReady, printWarning } from "../output/print.ts";
 import type { ServerCommand } from "../serve/command.ts";
-import { printInfo, printReady, printWarning } from "../serve/print.ts";
 import {
   finishSetup,
   initMember,

@@ -1,12 +1,12 @@
 // Converts the value of --tunnel to the URL that the member publishes.
 
 import { isPublishedTunnel } from "../../api/peerUrls.ts";
+import { usageError } from "../../commandLine/flags/serverSyntax.ts";
 import { addressText } from "../../net/address.ts";
 import { hostOf, portOf, usesTls } from "../../net/proxyRules.ts";
 import { tunnelPrefix } from "../../net/tunnelUrl.ts";
 import { parseHost } from "../../setup/hostName.ts";
-import { usageError } from "../flags/serverSyntax.ts";
-import type { Settings } from "../serve/settings.ts";
+import type { Settings } from "../settings/settings.ts";
 
 interface Tunnel {
   readonly host: string;

@@ -14,7 +14,7 @@ import { Failure } from "../../../src/admin/failure.ts";
 import { commandsOf } from "../../../src/cli/catalog/commandTree.ts";
 import { offlineCommands } from "../../../src/cli/catalog/offlineCommands.ts";
 import { framed } from "../../../src/client/connection/grpcMessages.ts";
-import { setupCommands } from "../../../src/launch/setup/commandTable.ts";
+import { setupCommands } from "../../../src/commandLine/catalog/setupCommands.ts";
 import { issueCertificate } from "../../../src/pki/issue.ts";
 import { CredentialFiles } from "../../../src/setup/credentialFiles.ts";
 import { serverEntry } from "../../support/paths.ts";

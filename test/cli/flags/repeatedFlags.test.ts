@@ -5,8 +5,8 @@ import { Command } from "commander";
 import { warnOfRepeatedFlags } from "../../../bench/repeatedFlags.ts";
 import { parseLine } from "../../../src/cli/flags/clientSyntax.ts";
 import { globalFlags } from "../../../src/cli/globals.ts";
-import { devConfig } from "../../../src/launch/serve/dev.ts";
-import { gatherSettings } from "../../../src/launch/serve/settings.ts";
+import { devConfig } from "../../../src/launch/dev/dev.ts";
+import { gatherSettings } from "../../../src/launch/settings/settings.ts";
 import { ownCtl } from "../testEnvironment.ts";
 
 const warningOf = (flag: string): string =>

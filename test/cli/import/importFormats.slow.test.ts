@@ -7,8 +7,8 @@ import { tempDir } from "../../../bench/harness/tempDir.ts";
 import type { FormatName } from "../../../src/admin/import/formatNames.ts";
 import { readKeyFile } from "../../../src/admin/import/keyFile.ts";
 import { utf8Text } from "../../../src/base/bytes.ts";
-import { devConfig } from "../../../src/launch/serve/dev.ts";
-import { startDevCluster } from "../../../src/launch/serve/devCluster.ts";
+import { devConfig } from "../../../src/launch/dev/dev.ts";
+import { startDevCluster } from "../../../src/launch/dev/devCluster.ts";
 import { ownCtl } from "../testEnvironment.ts";
 
 const directory = tempDir();

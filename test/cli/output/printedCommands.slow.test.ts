@@ -12,7 +12,7 @@ import { dataDirHint } from "../../../src/cli/connection/dataDirHint.ts";
 import { endpointsHint } from "../../../src/cli/connection/endpointsHint.ts";
 import { parseLine } from "../../../src/cli/flags/clientSyntax.ts";
 import { addClientFlags, globalFlags } from "../../../src/cli/globals.ts";
-import { flagsOfCommand } from "../../../src/launch/serve/commandFlags.ts";
+import { flagsOfCommand } from "../../../src/commandLine/catalog/commandFlags.ts";
 import { ConnectFailure } from "../../../src/net/connectFailure.ts";
 import { Cluster } from "../../../src/quorlet.ts";
 import { projectRoot } from "../../support/paths.ts";

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import { test } from "node:test";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
-import { fitToTerminal } from "../../../src/cli/output/terminalMessage.ts";
+import { fitToTerminal } from "../../../src/cli/io/terminalMessage.ts";
 import { serverEntry } from "../../support/paths.ts";
 import { hasTmux, noTmuxReason, Terminal } from "../../support/terminal.ts";
 

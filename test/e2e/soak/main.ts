@@ -4,7 +4,7 @@ import { randomInt } from "node:crypto";
 import { parseArgs } from "node:util";
 import { handleInterrupts } from "../../../bench/interrupt.ts";
 import { errorMessage } from "../../../src/base/builtins.ts";
-import { twoColumns } from "../../../src/cli/flags/helpLayout.ts";
+import { twoColumns } from "../../../src/commandLine/flags/helpLayout.ts";
 import { runAged } from "./aged.ts";
 import { disturbances } from "./disturbances/all.ts";
 import { runEndurance } from "./endurance.ts";

@@ -1,5 +1,5 @@
 // Evaluates the results of the rows, and formats them as a table of 80 columns.
-import { wrap } from "../../../src/cli/flags/helpLayout.ts";
+import { wrap } from "../../../src/commandLine/flags/helpLayout.ts";
 import { type ClientName, clientNames } from "./ordinaryClients.ts";
 
 /** `members`: all stay alive and within their memory. `own`: the disturbance's own clients. */

@@ -1,8 +1,8 @@
 // Invalid server settings: a one-line message and the exit code of etcd.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { nearestFlag } from "../../../src/cli/flags/flag.ts";
-import { serverFlags } from "../../../src/launch/serve/flags.ts";
+import { serverFlags } from "../../../src/commandLine/catalog/serverFlags.ts";
+import { nearestFlag } from "../../../src/commandLine/flags/flag.ts";
 import { config, type Given, rejection } from "./given.ts";
 
 test("a configuration error names the flag, variable or file that caused it", () => {

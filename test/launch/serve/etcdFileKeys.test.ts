@@ -5,8 +5,8 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { ConfigError } from "../../../src/base/configError.ts";
+import { serverFlags } from "../../../src/commandLine/catalog/serverFlags.ts";
 import { readConfigFile } from "../../../src/launch/serve/configFile.ts";
-import { serverFlags } from "../../../src/launch/serve/flags.ts";
 import { projectRoot } from "../../support/paths.ts";
 import { config, rejection } from "./given.ts";
 

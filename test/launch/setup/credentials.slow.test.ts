@@ -8,7 +8,7 @@ import { type ConnectionOptions, connect, type TLSSocket } from "node:tls";
 import { credentials } from "@grpc/grpc-js";
 import { freePorts } from "../../../bench/harness/ports.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
-import { localAccess } from "../../../src/launch/setup/localAccess.ts";
+import { localAccess } from "../../../src/cli/connection/localAccess.ts";
 import { runSetup } from "../../../src/launch/setup/run.ts";
 import { computeFingerprint } from "../../../src/pki/pkiDirectory.ts";
 import { Phase } from "../../../src/pki/trustState.ts";

@@ -6,9 +6,9 @@ import type { CommandText } from "../../../admin/text/commandText.ts";
 import { parsed } from "../../../client/kv/results.ts";
 import { decodeUserGetResponse } from "../../../protocol/proto/authCodec.ts";
 import { command } from "../../command.ts";
-import type { CommandIo } from "../../environment.ts";
 import type { FlagTable } from "../../flags/clientSyntax.ts";
 import { requireUtf8 } from "../../input/words.ts";
+import type { CommandIo } from "../../io/environment.ts";
 import { roleReport } from "../../output/roleReport.ts";
 import { callAuth, changeAuth } from "./changeAuth.ts";
 

@@ -24,7 +24,6 @@ import {
 import { decodeWatchResponse, encodeWatchRequest } from "../../../protocol/proto/watchCodec.ts";
 import { Writer } from "../../../protocol/proto/writer.ts";
 import { type Call, command } from "../../command.ts";
-import type { CommandIo } from "../../environment.ts";
 import {
   type FlagTable,
   type FlagValues,
@@ -35,6 +34,7 @@ import {
   warnOfRepeated,
 } from "../../flags/clientSyntax.ts";
 import { splitWords } from "../../input/words.ts";
+import type { CommandIo } from "../../io/environment.ts";
 import { headerLines } from "../../output/fieldLines.ts";
 import { keyValueFields, keyValueLines } from "../../output/keyValues.ts";
 

@@ -1,0 +1,109 @@
+// Runs a program for the user. Its output goes to the output of this command.
+
+import type { ChildProcess } from "node:child_process";
+import { spawn } from "cross-spawn";
+import { Failure } from "../../admin/failure.ts";
+import { isUtf8, stringToBytes } from "../../admin/text/byteStrings.ts";
+import { quoted } from "../../admin/text/goText.ts";
+import { terminateTree } from "./processTree.ts";
+import { Supervision } from "./supervision.ts";
+
+const signalTexts: Readonly<Record<string, string>> = {
+  SIGABRT: "aborted",
+  SIGHUP: "hangup",
+  SIGINT: "interrupt",
+  SIGKILL: "killed",
+  SIGQUIT: "quit",
+  SIGSEGV: "segmentation fault",
+  SIGTERM: "terminated",
+};
+/** Go's exit code for a process that was ended by a signal. */
+const signalCode = 255;
+
+export interface ExecuteOptions {
+  readonly environment: NodeJS.ProcessEnv;
+  /** Receives the program's output, which otherwise goes to the output of this command. */
+  readonly onOutput?: (chunk: Uint8Array) => void;
+  /** Sends SIGTERM to the program and its descendants. */
+  readonly stop?: AbortSignal | undefined;
+  /**
+   * Variables of the environment that identify the program's processes. With them, a signal for
+   * this process stops the program, and all its processes are awaited.
+   */
+  readonly supervisedBy?: Readonly<Record<string, string>> | undefined;
+}
+
+/** Node.js can pass only UTF-8 to a program, so a shell produces any other bytes. */
+function withExactBytes(
+  command: readonly string[],
+  environment: NodeJS.ProcessEnv,
+): readonly string[] {
+  const withNul = command.find((word) => word.includes("\0"));
+  if (withNul !== undefined) {
+    throw new Failure(`exec: an argument must not contain a NUL byte, got ${quoted(withNul)}`);
+  }
+
+  const variables = Object.entries(environment)
+    .map(([name, value]) => `${name}=${value}`)
+    .filter((entry) => !isUtf8(entry));
+  if (variables.length === 0 && command.every(isUtf8)) return command;
+
+  const exports = variables.map((entry) => `export ${shellWord(entry)}; `).join("");
+  return ["/bin/sh", "-c", `${exports}exec ${command.map(shellWord).join(" ")}`];
+}
+
+function shellWord(word: string): string {
+  const escaped = word.replaceAll("'", "'\\''").replace(/[\udc80-\udcff]+/gu, (run) => {
+    const octal = Array.from(stringToBytes(run), (byte) => `\\${byte.toString(8)}`).join("");
+    return `'"$(printf '${octal}')"'`;
+  });
+  return `'${escaped}'`;
+}
+
+/** @throws {Failure} with the program's exit code if it fails. */
+export async function execute(
+  [program = "", ...args]: readonly string[],
+  { environment, onOutput, stop, supervisedBy }: ExecuteOptions,
+): Promise<void> {
+  // The signal may have been aborted while this module was loading.
+  stop?.throwIfAborted();
+
+  const output = onOutput ? "pipe" : "inherit";
+  const [file = "", ...words] = withExactBytes([program, ...args], environment);
+  const child = spawn(file, words, { env: environment, stdio: ["ignore", output, output] });
+  if (onOutput) {
+    for (const stream of [child.stdout, child.stderr]) stream?.on("data", onOutput);
+  }
+
+  const terminate = (): void => {
+    if (child.pid !== undefined) terminateTree(child.pid);
+  };
+  stop?.addEventListener("abort", terminate);
+  child.on("exit", () => stop?.removeEventListener("abort", terminate));
+
+  // On Windows, a signal cannot be handled by its recipient.
+  const isSupervised = supervisedBy !== undefined && process.platform !== "win32";
+  const supervision = isSupervised
+    ? new Supervision(child, { variables: supervisedBy, stop })
+    : undefined;
+  try {
+    await waitForSuccess(child, program);
+  } finally {
+    await supervision?.finish();
+  }
+}
+
+function waitForSuccess(child: ChildProcess, program: string): Promise<void> {
+  return new Promise((resolve, reject) => {
+    child.on("error", (error: NodeJS.ErrnoException) => {
+      const isMissing = error.code === "ENOENT" && !program.includes("/");
+      const reason = isMissing ? "executable file not found in $PATH" : error.message;
+      reject(new Failure(`exec: ${quoted(program)}: ${reason}`, undefined, { cause: error }));
+    });
+    child.on("close", (code, signal) => {
+      if (code === 0) resolve();
+      else if (signal === null) reject(new Failure(`exit status ${code}`, code ?? signalCode));
+      else reject(new Failure(`signal: ${signalTexts[signal] ?? signal}`, signalCode));
+    });
+  });
+}

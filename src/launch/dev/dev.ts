@@ -1,0 +1,157 @@
+// Converts the flags of `quorlet dev` to the options of a cluster.
+
+import type { FormatName } from "../../admin/import/formatNames.ts";
+import { ConfigError } from "../../base/configError.ts";
+import { isLoopback } from "../../base/loopback.ts";
+import { parseDuration } from "../../base/time/duration.ts";
+import type { ClusterOptions } from "../../cluster/clusterOptions.ts";
+import { isImage } from "../../cluster/container.ts";
+import type { ProxyOptions } from "../../cluster/faults/clientProxies.ts";
+import { devFlags } from "../../commandLine/catalog/serverFlags.ts";
+import { parseLine, valuesByFlag } from "../../commandLine/flags/serverSyntax.ts";
+import { devOnLoopback } from "../image/warnings.ts";
+import { initialRetentionMin, readSites, sharedOptions } from "../serve/sharedOptions.ts";
+import { readLine, Settings } from "../settings/settings.ts";
+
+/** What to do with the cluster once it has started. */
+export interface DevScenario {
+  /** The words after `--`. */
+  readonly command: readonly string[];
+  /** A key of a later file takes precedence. */
+  readonly seedFiles: readonly string[];
+  readonly seedFormat?: FormatName;
+  readonly rttMs: number;
+  /** Whether --ui write was given, with which the user may intend to add members. */
+  readonly mayAddMembers?: boolean;
+  readonly proxies: readonly ProxyOptions[];
+  readonly chaosSeed: number | undefined;
+  /** The value of --gateway. */
+  readonly gatewayPort?: number | undefined;
+}
+
+export interface DevConfig extends ClusterOptions {
+  readonly scenario: DevScenario;
+  readonly warnings: readonly string[];
+}
+
+/** @throws {ConfigError} */
+export function devConfig(args: readonly string[], environment: NodeJS.ProcessEnv = {}): DevConfig {
+  const end = args.includes("--") ? args.indexOf("--") : args.length;
+  const command = args.slice(end + 1);
+  const own = args.slice(0, end);
+
+  // A path may contain a comma, so these values are not read as a list.
+  const seedFiles = valuesByFlag(own, devFlags).get("seed")?.filter(Boolean) ?? [];
+  const settings = new Settings(devFlags);
+  const line = parseLine(own, devFlags, (warning) => settings.warnings.push(warning));
+  // An unset variable in a script must not select the data in the default directory.
+  const empty = (["data-dir", "seed", "proxy", "chaos", "gateway"] as const).find(
+    (name) => line.get(name) === "",
+  );
+  if (empty) throw new ConfigError(`--${empty} must not be empty`);
+  readLine(settings, line);
+
+  const isTemporary = command.length > 0;
+  const hasStorageFlag = (["memory", "data-dir", "wal-dir"] as const).some((name) =>
+    settings.isSet(name),
+  );
+  const inMemory = hasStorageFlag ? settings.bool("memory") : isTemporary;
+  const conflict = (["data-dir", "wal-dir"] as const).find(
+    (name) => inMemory && settings.isSet(name),
+  );
+  if (conflict) throw new ConfigError(`--memory cannot be used with --${conflict}`);
+
+  const members = settings.integer("members");
+  const host = settings.text("host");
+  if (isImage(environment) && !isTemporary && !settings.isSet("host")) {
+    settings.warnings.push(devOnLoopback);
+  }
+
+  const gatewayPort = settings.isSet("gateway")
+    ? settings.integer("gateway", [0, 65_535])
+    : undefined;
+  const ports = clientPorts(settings, members, isTemporary ? [] : choosePorts(gatewayPort));
+  if (gatewayPort && ports.includes(gatewayPort)) {
+    throw settings.invalid("gateway", "a port that is not in --client-ports");
+  }
+
+  const defaultUi = isLoopback(host) ? "write" : "off";
+  return {
+    ...sharedOptions(settings),
+    ...readSites(settings),
+    initialRetentionMin: initialRetentionMin(settings),
+    ...(settings.isChanged("max-client-connections") && {
+      clientConnectionsMax: settings.integer("max-client-connections"),
+    }),
+    // Without these flags, an existing data directory keeps the members that it has.
+    ...((settings.isSet("members") || settings.isSet("client-ports")) && { members }),
+    ...(!inMemory && { dataDir: settings.text("data-dir") }),
+    host,
+    clientPorts: ports,
+    ...(settings.isSet("transport") && { transport: settings.choice("transport") }),
+    scenario: { ...readScenario(settings, command, seedFiles), gatewayPort },
+    ui: settings.isSet("ui") ? settings.choice("ui") : defaultUi,
+    logFormat: "text",
+    warnings: settings.warnings,
+  };
+}
+
+/** The longest simulated round trip is half of the election timeout. */
+const rttMsMax = 500;
+
+function readScenario(
+  settings: Settings,
+  command: readonly string[],
+  seedFiles: readonly string[],
+): DevScenario {
+  const rttMs = parseDuration(settings.text("rtt")) ?? -1;
+  if (rttMs < 0 || rttMs > rttMsMax) {
+    throw settings.invalid("rtt", `a duration from 0ms to ${rttMsMax}ms`);
+  }
+  if (settings.isSet("format") && !settings.isSet("seed")) {
+    throw new ConfigError("--format requires --seed");
+  }
+
+  return {
+    command,
+    rttMs,
+    mayAddMembers: settings.text("ui") === "write",
+    seedFiles,
+    ...(settings.isSet("format") && { seedFormat: settings.choice("format") }),
+    proxies: settings.list("proxy").map((text) => parseProxy(settings, text)),
+    chaosSeed: settings.isSet("chaos") ? settings.integer("chaos") : undefined,
+  };
+}
+
+function parseProxy(settings: Settings, text: string): ProxyOptions {
+  const [, name, port = 0] = /^([^:]+)(?::(\d+))?$/.exec(text) ?? [];
+  if (name === undefined) throw settings.invalid("proxy", "a list of NAME or NAME:FIRST_PORT");
+  return { name, port: Number(port) };
+}
+
+/** The ports of etcd's local cluster. Further members get any free port. */
+const defaultPorts = [2379, 22379, 32379, 42379, 52379, 62379];
+/** The member whose port the gateway has taken uses this one. */
+const sparePort = 12379;
+
+const choosePorts = (gatewayPort: number | undefined): readonly number[] =>
+  defaultPorts.map((port) => (port === gatewayPort ? sparePort : port));
+
+function clientPorts(
+  settings: Settings,
+  members: number,
+  defaults: readonly number[],
+): readonly number[] {
+  const flag = "client-ports";
+  if (!settings.isSet(flag)) return Array.from({ length: members }, (_, i) => defaults[i] ?? 0);
+
+  const text = settings.text(flag);
+  const ports = text.split(",").map(Number);
+  const isValid = (port: number, i: number): boolean =>
+    port === 0 || (port <= 65_535 && ports.indexOf(port) === i);
+  if (/^\d+(,\d+)*$/.test(text) && ports.length === members && ports.every(isValid)) return ports;
+  throw settings.invalid(
+    flag,
+    `one distinct port (0 to 65535) per member, and --members is ${members}`,
+  );
+}
