@@ -34,16 +34,17 @@ const allowedImports = {
   setup: [...clusterLayers, "restore", "backup"],
   gateway: ["base", "telemetry", "net", "protocol", "client"],
   admin: [...belowServer, "client", "cluster", "restore", "backup", "setup"],
-  launch: [...setupLayers, "gateway", "admin", "cli", "bench"],
-  cli: [...setupLayers, "gateway", "admin", "launch", "bench"],
+  commandLine: ["base", "net", "storage", "api", "server", "admin"],
+  cli: [...setupLayers, "admin", "commandLine"],
+  launch: [...setupLayers, "gateway", "admin", "commandLine", "cli", "bench"],
   simulator: serverLayers,
   ui: ["base", "protocol", "member", "client", "admin"],
-  src: [...clusterLayers, "setup", "launch", "cli"],
-  bench: [...clusterLayers, "restore", "backup", "admin", "launch", "cli", "src"],
+  src: [...clusterLayers, "setup", "commandLine", "cli", "launch"],
+  bench: [...clusterLayers, "restore", "backup", "admin", "commandLine", "cli", "src"],
   workers: [...serverLayers, "simulator", "bench"],
 };
 
-const modulesWithoutCycles = ["server"];
+const modulesWithoutCycles = ["server", "cli", "launch"];
 
 const relativeImport = /\b(?:from|import)\s*\(?\s*"(\.\.?\/[^"]+)"/g;
 

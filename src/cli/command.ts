@@ -3,7 +3,8 @@
 import type { ClusterConnection } from "../admin/connection/clusterConnection.ts";
 import type { CommandText } from "../admin/text/commandText.ts";
 import type { Client } from "../client/client.ts";
-import type { ServerFlagTable } from "../commandLine/flags/serverFlag.ts";
+import type { CommandDescription } from "../commandLine/catalog/commandRow.ts";
+import type { Tool } from "../commandLine/clientLine.ts";
 import {
   type FlagTable,
   type FlagValues,
@@ -13,9 +14,6 @@ import {
 import type { Globals } from "./globals.ts";
 import type { CommandIo } from "./io/environment.ts";
 import type { Report } from "./output/report.ts";
-
-/** "quorlet" is the short form, with more detailed messages than etcd's. */
-export type Tool = "quorlet" | "etcdctl" | "etcdutl";
 
 export interface Call<Table extends FlagTable = FlagTable> {
   readonly tool: Tool;
@@ -54,53 +52,12 @@ export interface Call<Table extends FlagTable = FlagTable> {
   print(report: Report): Promise<void>;
 }
 
-/** The headings of `quorlet --help`, in their order. */
-export const topics = [
-  "Start",
-  "Keys",
-  "Leases",
-  "Members",
-  "Access",
-  "Diagnosis",
-  "Storage",
-  "Testing",
-  "Other",
-] as const;
-export type Topic = (typeof topics)[number];
-
-export interface CommandDescription {
-  /** The arguments without the flags, if the command takes any. */
-  readonly usage?: string;
-  readonly summary: string;
-  /** A complete line, without the name of the tool. */
-  readonly example: string;
-  /** The heading in the help. It defaults to that of the command's group, or "Other". */
-  readonly topic?: Topic;
-  /** Other names of the command. */
-  readonly aliases?: readonly string[];
-}
-
 /** A command with etcdctl's flag syntax. */
 export interface ClientRow extends CommandDescription {
   /** Index of the first argument that may contain any bytes. By default, all must be UTF-8. */
   readonly firstBinaryArgument?: number;
   load(): Promise<Command>;
 }
-
-/** A command with the flag syntax of etcd's server. */
-export interface ServerRow extends CommandDescription {
-  /**
-   * A table in serve/flags.ts whose flags it also accepts. Client commands must not load that file.
-   */
-  readonly baseFlags?: "server" | "dev";
-  readonly flags: ServerFlagTable;
-}
-
-/** A command of neither kind passes its arguments to a program with its own commands and help. */
-export type CommandRow = ClientRow | ServerRow | CommandDescription;
-
-/** The keys are the full names of the commands, such as "lease grant". */
-export type CommandTable<Row = ClientRow> = Readonly<Record<string, Row>>;
 
 /** A command without the types of its flags. */
 export interface Command {

@@ -1,5 +1,6 @@
 // Recognizes a container of Quorlet's image, and finds its volumes.
 import { readFileSync } from "node:fs";
+import { isAbsolute, join, resolve } from "node:path";
 
 export interface Mount {
   readonly path: string;
@@ -15,6 +16,11 @@ export interface Container {
   /** The mounts, in the order in which they were made. */
   readonly mounts: readonly Mount[];
 }
+
+/** The directory of the systemd unit and of the image. */
+export const serviceDataDir = "/var/lib/quorlet";
+
+const etcdWorkingDirectories = ["/", "/var/lib/etcd"];
 
 export const isImage = (environment: NodeJS.ProcessEnv): boolean =>
   environment.QUORLET_IMAGE === "1";
@@ -41,3 +47,23 @@ export function parseMounts(text: string): readonly Mount[] {
 /** @returns undefined for a path in the container's own file system. */
 export const findMount = ({ mounts }: Container, path: string): Mount | undefined =>
   mounts.findLast((mount) => `${path}/`.startsWith(`${mount.path}/`));
+
+/**
+ * Lists where etcd would resolve a relative path. If the user has set a working directory, etcd
+ * would use it too.
+ */
+export function etcdPaths({ root, workingDirectory }: Container, path: string): readonly string[] {
+  if (workingDirectory !== join(root, serviceDataDir)) return [resolve(workingDirectory, path)];
+  return [...new Set(etcdWorkingDirectories.map((one) => resolve(join(root, one), path)))];
+}
+
+/**
+ * A restore does not move to etcd's volume, because a script may use the relative path afterwards.
+ */
+export function outsideVolume(container: Container, dataDir: string): string | undefined {
+  const own = resolve(container.workingDirectory, dataDir);
+  if (isAbsolute(dataDir) || findMount(container, own)?.isAnonymous === false) return undefined;
+  const meant = etcdPaths(container, dataDir).find((one) => findMount(container, one)?.isWritable);
+  if (meant === undefined || meant === own) return undefined;
+  return `${own} is lost with the container; to restore to the volume, pass --data-dir ${meant}`;
+}

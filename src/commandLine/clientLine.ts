@@ -1,7 +1,9 @@
 // Decides whether a command line is for a running cluster. All others run a server.
 
-import type { Tool } from "../cli/command.ts";
 import { isServerWord } from "./catalog/serverCommands.ts";
+
+/** "quorlet" is the short form, with more detailed messages than etcd's. */
+export type Tool = "quorlet" | "etcdctl" | "etcdutl";
 
 /** Names under which the program behaves like etcd's own tools. */
 export const toolNames = ["etcdctl", "etcdutl"] as const;

@@ -2,9 +2,9 @@
 
 import { detailSections } from "../cli/catalog/commandDetails.ts";
 import { commandList, groupHelp } from "../cli/catalog/commandGroups.ts";
-import type { CommandRow, CommandTable } from "../cli/command.ts";
 import { flagsOfCommand } from "../commandLine/catalog/commandFlags.ts";
-import { serverCommands } from "../commandLine/catalog/serverCommands.ts";
+import type { CommandRow, CommandTable } from "../commandLine/catalog/commandRow.ts";
+import { formatCommandUsage, serverCommands } from "../commandLine/catalog/serverCommands.ts";
 import { devFlags, serverFlagGroups } from "../commandLine/catalog/serverFlags.ts";
 import { flagSection, wrap } from "../commandLine/flags/helpLayout.ts";
 import { splitOperands } from "../commandLine/flags/serverSyntax.ts";
@@ -25,7 +25,7 @@ export function formatServerHelp([first = "", ...rest]: readonly string[]): stri
   const related = commandList({ table, group: name });
   const sections = [
     `${summary}\n`,
-    `Usage: ${formatCommandUsage(name)}\n`,
+    `Usage: ${formatCommandUsage(name, row)}\n`,
     `Example:\n  quorlet ${row.example}\n`,
     flagSection("Flags", row.flags),
   ];
@@ -36,9 +36,6 @@ export function formatServerHelp([first = "", ...rest]: readonly string[]): stri
   if (related) sections.push(`Related commands:\n${related}`);
   return sections.join("\n");
 }
-
-export const formatCommandUsage = (name: string): string =>
-  ["quorlet", name, table[name]?.usage, "[flags]"].filter(Boolean).join(" ");
 
 export function serveHelpText(): string {
   const sections = Object.entries(serverFlagGroups).map(([title, flags]) =>

@@ -2,7 +2,8 @@
 
 import { commandDetails, type Detail } from "../../src/cli/catalog/commandDetails.ts";
 import { buildCommandTree } from "../../src/cli/catalog/commandTree.ts";
-import type { CommandRow } from "../../src/cli/command.ts";
+import type { ClientRow } from "../../src/cli/command.ts";
+import type { CommandRow } from "../../src/commandLine/catalog/commandRow.ts";
 import type { FlagTable } from "../../src/commandLine/flags/flag.ts";
 import {
   blocks,
@@ -30,7 +31,7 @@ const baseFlagLinks = {
   dev: "the [flags of a local cluster](flags.md#quorlet-dev)",
 };
 
-async function ownFlags(row: CommandRow): Promise<FlagTable> {
+async function ownFlags(row: ClientRow | CommandRow): Promise<FlagTable> {
   if ("load" in row) return (await row.load()).flags;
   return "flags" in row ? row.flags : {};
 }

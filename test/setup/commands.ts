@@ -15,7 +15,7 @@ import { isSecured } from "../../src/cluster/securedDirectory.ts";
 import { reporter } from "../../src/launch/output/reporter.ts";
 import { SecuredMember } from "../../src/launch/serve/securedMember.ts";
 import { serveConfig } from "../../src/launch/serve/serve.ts";
-import { gatherSettings } from "../../src/launch/settings/settings.ts";
+import { gatherSettings } from "../../src/launch/serve/sources.ts";
 import { runSetup } from "../../src/launch/setup/run.ts";
 import { LocalMember } from "../../src/setup/localMember.ts";
 import { claimDataDir } from "../../src/storage/directory/claim.ts";

@@ -1,9 +1,10 @@
 // The commands of continuous backup, which etcdctl and etcdutl do not have.
-import type { CommandTable } from "../command.ts";
+import type { CommandTable } from "../../commandLine/catalog/commandRow.ts";
+import type { ClientRow } from "../command.ts";
 
 const backupRestore = () => import("../commands/backupRestore.ts");
 
-export const backupCommands: CommandTable = {
+export const backupCommands: CommandTable<ClientRow> = {
   "backup list": {
     summary: "List the recoverable periods of a continuous backup",
     example: "backup list --from /backups",

@@ -2,8 +2,8 @@
 
 import { quoted } from "../../admin/text/goText.ts";
 import { editDistance } from "../../base/text/editDistance.ts";
+import type { CommandDescription, CommandTable } from "../../commandLine/catalog/commandRow.ts";
 import { twoColumns } from "../../commandLine/flags/helpLayout.ts";
-import type { CommandDescription, CommandTable } from "../command.ts";
 import { nextWords } from "./findCommand.ts";
 
 export const groups: CommandTable<Pick<CommandDescription, "summary" | "topic">> = {

@@ -1,9 +1,11 @@
 // The commands for a running cluster. To add one, add a row here, or in offlineCommands.ts if it
 // works on files, and a file in `commands`.
-import type { CommandTable } from "../command.ts";
+import type { CommandTable } from "../../commandLine/catalog/commandRow.ts";
+import type { ClientRow } from "../command.ts";
+import { del, get, put } from "../commands/keys/kv.ts";
+
 // Commands that scripts call often are imported here. The others are loaded when they are used,
 // since each file adds a millisecond to every command.
-import { del, get, put } from "../commands/keys/kv.ts";
 
 const auth = () => import("../commands/auth/auth.ts");
 const browse = () => import("../commands/keys/browse.ts");
@@ -21,7 +23,7 @@ const snapshot = () => import("../commands/snapshot.ts");
 const transfer = () => import("../commands/keys/transfer.ts");
 const user = () => import("../commands/auth/user.ts");
 
-export const commands: CommandTable = {
+export const commands: CommandTable<ClientRow> = {
   "alarm disarm": {
     summary: "Clear all alarms",
     example: "alarm disarm",

@@ -1,9 +1,10 @@
 // The tree of all commands, from which help, suggestions and completion derive. A row's name is its
 // path in the tree, such as "lease grant".
 
+import type { CommandRow, CommandTable } from "../../commandLine/catalog/commandRow.ts";
 import { serverCommands } from "../../commandLine/catalog/serverCommands.ts";
-import { toolAliases } from "../../commandLine/clientLine.ts";
-import type { ClientRow, CommandRow, CommandTable, Tool } from "../command.ts";
+import { type Tool, toolAliases } from "../../commandLine/clientLine.ts";
+import type { ClientRow } from "../command.ts";
 import { backupCommands } from "./backupCommands.ts";
 import { commands } from "./commandTable.ts";
 import { offlineCommands } from "./offlineCommands.ts";
@@ -15,7 +16,7 @@ export function commandsOf(tool: Tool): CommandTable<ClientRow> {
   return { ...offlineCommands, ...commands, ...backupCommands };
 }
 
-export function buildCommandTree(tool: Tool): CommandTable<CommandRow> {
+export function buildCommandTree(tool: Tool): CommandTable<ClientRow | CommandRow> {
   if (tool !== "quorlet") return commandsOf(tool);
 
   const aliases = [...toolAliases].map(([word, other]): [string, CommandRow] => [

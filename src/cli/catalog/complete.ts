@@ -3,11 +3,10 @@
 import { flagsOfCommand } from "../../commandLine/catalog/commandFlags.ts";
 import { isServerWord } from "../../commandLine/catalog/serverCommands.ts";
 import { serverFlags } from "../../commandLine/catalog/serverFlags.ts";
-import { clientLine, toolAliases } from "../../commandLine/clientLine.ts";
+import { clientLine, type Tool, toolAliases } from "../../commandLine/clientLine.ts";
 import { completeFlag, startingWith } from "../../commandLine/flags/completeFlag.ts";
 import type { FlagTable } from "../../commandLine/flags/flag.ts";
 import { splitOperands } from "../../commandLine/flags/serverSyntax.ts";
-import type { Tool } from "../command.ts";
 import { addClientFlags, globalFlags } from "../globals.ts";
 import { groups } from "./commandGroups.ts";
 import { buildCommandTree, commandsOf } from "./commandTree.ts";

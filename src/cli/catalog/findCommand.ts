@@ -1,7 +1,9 @@
 // Finds the client command in a line. Its words may be shortened if they remain unambiguous, and
 // flags may precede them.
 
-import type { ClientRow, CommandDescription, CommandTable, Tool } from "../command.ts";
+import type { CommandDescription, CommandTable } from "../../commandLine/catalog/commandRow.ts";
+import type { Tool } from "../../commandLine/clientLine.ts";
+import type { ClientRow } from "../command.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
 import { addClientFlags, globalFlags } from "../globals.ts";
 import { commandsOf } from "./commandTree.ts";
@@ -46,7 +48,7 @@ export async function resolveCommand(
 
 /** @param assumed if given, unknown flags are assumed to take a value, and are added to it. */
 export function findCommand(
-  table: CommandTable,
+  table: CommandTable<ClientRow>,
   args: readonly string[],
   assumed?: Set<string>,
 ): FoundCommand | NoCommand {
@@ -99,7 +101,7 @@ function takesValue(flags: FlagTable, arg: string): boolean | undefined {
 }
 
 /** @returns the name of the command, or the common first words of several. */
-function match(table: CommandTable, group: string, word: string): string | undefined {
+function match(table: CommandTable<ClientRow>, group: string, word: string): string | undefined {
   const found = new Set<string>();
   for (const [name, words] of nextWords(table, group)) {
     if (words.includes(word)) return name;

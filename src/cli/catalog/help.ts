@@ -1,10 +1,10 @@
 // Help texts: the list of commands, the flags of each one, and suggestions for misspelled words.
 
 import { ExitCode } from "../../admin/failure.ts";
-import { toolAliases } from "../../commandLine/clientLine.ts";
+import { type Topic, topics } from "../../commandLine/catalog/commandRow.ts";
+import { type Tool, toolAliases } from "../../commandLine/clientLine.ts";
 import { type FlagTable, nearestFlag } from "../../commandLine/flags/flag.ts";
 import { flagSection, twoColumns, wrap } from "../../commandLine/flags/helpLayout.ts";
-import { type Tool, type Topic, topics } from "../command.ts";
 import { parseLine, UnknownFlagError, UsageError } from "../flags/clientSyntax.ts";
 import { globalFlags, helpFlag } from "../globals.ts";
 import type { CommandIo } from "../io/environment.ts";

@@ -1,10 +1,11 @@
 // The commands of etcdutl, which work on files without a cluster. To add one, add a row here and a
 // file in `commands`.
-import type { CommandTable } from "../command.ts";
+import type { CommandTable } from "../../commandLine/catalog/commandRow.ts";
+import type { ClientRow } from "../command.ts";
 
 const snapshot = () => import("../commands/snapshot.ts");
 
-export const offlineCommands: CommandTable = {
+export const offlineCommands: CommandTable<ClientRow> = {
   completion: {
     usage: "<bash|fish|powershell|zsh>",
     summary: "Print a shell completion script",

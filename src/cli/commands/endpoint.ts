@@ -5,8 +5,9 @@ import type { ClusterConnection } from "../../admin/connection/clusterConnection
 import { ExitCode, Failure } from "../../admin/failure.ts";
 import { EtcdError, errPermissionDenied, errUserEmpty } from "../../base/errors.ts";
 import { durationText } from "../../base/time/duration.ts";
+import type { Tool } from "../../commandLine/clientLine.ts";
 import type { Fields } from "../../protocol/proto/message.ts";
-import { command, type Tool } from "../command.ts";
+import { command } from "../command.ts";
 import {
   clusterFlag,
   listCheckedEndpoints,

@@ -3,9 +3,9 @@
 import type { ClusterSettings } from "../../admin/connection/clusterConnection.ts";
 import { badArguments } from "../../admin/failure.ts";
 import type { Credentials } from "../../client/connection/channel.ts";
+import type { Tool } from "../../commandLine/clientLine.ts";
 import { parseEndpoint } from "../../net/endpoint.ts";
 import { withoutLogin } from "../../net/proxyRules.ts";
-import type { Tool } from "../command.ts";
 import { type Globals, globalFlags, parseProxyFlag, toEtcdctlVariable } from "../globals.ts";
 import { requireUtf8 } from "../input/words.ts";
 import type { CommandIo } from "../io/environment.ts";

@@ -3,9 +3,9 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { shellWord } from "../../base/text/shellWord.ts";
+import { serviceDataDir } from "../../cluster/container.ts";
 import { type ConnectFailure, needsCertificates } from "../../net/connectFailure.ts";
 import { pkiName } from "../../storage/directory/dataDir.ts";
-import { serviceDataDir } from "./target.ts";
 
 const thisHost = /^(https?:\/\/)?(127\.[\d.]+|localhost|\[::1\])?:/;
 

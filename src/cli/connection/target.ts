@@ -3,12 +3,10 @@ import { existsSync } from "node:fs";
 import { badArguments } from "../../admin/failure.ts";
 import { shellWord } from "../../base/text/shellWord.ts";
 import { directoryFlags } from "../../client/credentialDirectory.ts";
+import { serviceDataDir } from "../../cluster/container.ts";
 import { globalFlags, toEtcdctlVariable } from "../globals.ts";
 
 type GivenFlags = ReadonlyMap<string, string>;
-
-/** The directory of the systemd unit and of the image. */
-export const serviceDataDir = "/var/lib/quorlet";
 
 const accessFlags = ["cacert", "cert", "key", "discovery-srv"];
 const targetFlags = [

@@ -17,18 +17,17 @@ export function ignoresHangup(): boolean {
  * Says how to avoid SIGHUP before that signal ends the process, or reaches its later listeners.
  * Does nothing if the signal already has a listener.
  */
-export function explainHangup(): void {
+export function explainHangup(warn: (message: string) => void): void {
   // The signal does not end the first process of a container.
   if (process.platform === "win32" || process.pid === 1) return;
   if (process.listenerCount("SIGHUP") > 0) return;
 
-  process.once("SIGHUP", async () => {
+  process.once("SIGHUP", () => {
     const isHandled = process.listenerCount("SIGHUP") > 0;
     try {
-      const { printWarning } = await import("../../launch/output/print.ts");
       // The terminal or the reader of the pipe may be gone.
       process.stderr.on("error", () => {});
-      printWarning("received SIGHUP; to outlive its terminal, start the command with setsid");
+      warn("received SIGHUP; to outlive its terminal, start the command with setsid");
     } finally {
       if (!isHandled) process.kill(process.pid, "SIGHUP");
     }

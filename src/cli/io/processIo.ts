@@ -2,7 +2,7 @@
 
 import { fstatSync } from "node:fs";
 import { ExitCode, Failure } from "../../admin/failure.ts";
-import type { Tool } from "../command.ts";
+import type { Tool } from "../../commandLine/clientLine.ts";
 import type { CommandIo } from "./environment.ts";
 import { stopSignals } from "./hangup.ts";
 import type { LineReader } from "./lineReader.ts";

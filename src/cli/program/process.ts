@@ -11,7 +11,7 @@ import { isLongRunning } from "./longRunning.ts";
 import { run } from "./run.ts";
 
 export async function runInProcess(line: ClientLine): Promise<void> {
-  if (isLongRunning(line)) explainHangup();
+  if (isLongRunning(line)) explainHangup((text) => process.stderr.write(`quorlet: ${text}\n`));
 
   const stdout = new StandardOutput();
   let code: number;

@@ -4,11 +4,11 @@ import { ClusterConnection } from "../../admin/connection/clusterConnection.ts";
 import { badFeature, ExitCode, Failure } from "../../admin/failure.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { FileError, isSystemError } from "../../base/fileError.ts";
-import type { ClientLine } from "../../commandLine/clientLine.ts";
+import type { ClientLine, Tool } from "../../commandLine/clientLine.ts";
 import type { ConnectFailure } from "../../net/connectFailure.ts";
 import { commandsOf } from "../catalog/commandTree.ts";
 import { resolveCommand } from "../catalog/findCommand.ts";
-import type { Call, Tool } from "../command.ts";
+import type { Call } from "../command.ts";
 import { type LocalFlags, loadClusterSettings } from "../connection/clusterSettings.ts";
 import {
   findHostMember,

@@ -1,7 +1,7 @@
 // The flags that the commands with the server's syntax accept.
 
-import type { CommandRow, CommandTable } from "../../cli/command.ts";
 import type { ServerFlagTable } from "../flags/serverFlag.ts";
+import type { CommandRow, CommandTable } from "./commandRow.ts";
 import { serverCommands } from "./serverCommands.ts";
 import { devFlags, serverFlags } from "./serverFlags.ts";
 

@@ -1,7 +1,7 @@
 // The commands that run, set up or measure a cluster. They are in the server's bundle, so a row
-// does not import its handler: serve/server.ts and setup/run.ts have one for each name.
+// does not import its handler: launch/run.ts and launch/setup/run.ts have one for each name.
 
-import type { CommandRow, CommandTable } from "../../cli/command.ts";
+import type { CommandRow, CommandTable } from "./commandRow.ts";
 import { gatewayFlags } from "./gatewayFlags.ts";
 import { setupCommands } from "./setupCommands.ts";
 
@@ -38,3 +38,6 @@ export const serverCommands = {
 /** Whether one of these commands starts with the word. It cannot be abbreviated. */
 export const isServerWord = (word: string): boolean =>
   Object.keys(serverCommands).some((name) => name.split(" ")[0] === word);
+
+export const formatCommandUsage = (name: string, { usage }: CommandRow): string =>
+  ["quorlet", name, usage, "[flags]"].filter(Boolean).join(" ");

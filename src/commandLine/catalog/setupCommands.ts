@@ -1,7 +1,8 @@
 // The commands that set up a cluster with its own certificate authorities, and their flags. To add
-// one, add a row here and its handler in run.ts.
-import type { CommandTable, ServerRow } from "../../cli/command.ts";
+// one, add a row here and its handler in launch/setup/run.ts.
+
 import { flag, repeatableList } from "../flags/serverFlag.ts";
+import type { CommandTable, ServerRow } from "./commandRow.ts";
 import { autojoinRecoveryFlags, recoveryFlags } from "./recoveryFlags.ts";
 
 const directory = { "data-dir": flag("", "data directory of the member on this host") };

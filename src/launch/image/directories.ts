@@ -8,13 +8,17 @@ import { dirname, isAbsolute, join, resolve } from "node:path";
 import { attempt } from "../../base/attempt.ts";
 import { errorCode } from "../../base/builtins.ts";
 import { ConfigError } from "../../base/configError.ts";
-import { serviceDataDir } from "../../cli/connection/target.ts";
-import { type Container, findMount, isImage } from "../../cluster/container.ts";
+import {
+  type Container,
+  etcdPaths,
+  findMount,
+  isImage,
+  serviceDataDir,
+} from "../../cluster/container.ts";
 import type { FlagName } from "../../commandLine/flags/flagName.ts";
 import { inspectDataDir, isInUse, pkiName } from "../../storage/directory/dataDir.ts";
 import type { Settings } from "../settings/settings.ts";
 
-const etcdWorkingDirectories = ["/", "/var/lib/etcd"];
 /** A volume here may hold the data of a member whose --data-dir or --name has been left out. */
 const usualDataDirs = ["/default.etcd", "/var/lib/etcd", "/etcd-data", "/etcd"];
 
@@ -74,15 +78,6 @@ export async function chooseDirectories(settings: Settings, container: Container
     };
     set("wal-dir", await choose({ ...common, ...places, flag: "wal-dir", hasData: holdsFiles }));
   }
-}
-
-/**
- * Lists where etcd would resolve a relative path. If the user has set a working directory, etcd
- * would use it too.
- */
-export function etcdPaths({ root, workingDirectory }: Container, path: string): readonly string[] {
-  if (workingDirectory !== join(root, serviceDataDir)) return [resolve(workingDirectory, path)];
-  return [...new Set(etcdWorkingDirectories.map((one) => resolve(join(root, one), path)))];
 }
 
 interface Choice {

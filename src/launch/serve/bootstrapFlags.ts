@@ -7,9 +7,10 @@ import { type InitialMember, initialMembers } from "../../commandLine/flags/init
 import type { ServerUrl } from "../../commandLine/flags/urls.ts";
 import { isStaged } from "../../restore/inPlace.ts";
 import { etcdDatabaseIn } from "../../storage/directory/dataDir.ts";
-import type { SettingSources, Settings } from "../settings/settings.ts";
+import type { Settings } from "../settings/settings.ts";
 import { type Discovery, readDiscovery } from "./discovery.ts";
 import { checkPeerRules } from "./peerTls.ts";
+import type { SettingSources } from "./sources.ts";
 
 export interface BootstrapFlags {
   /**

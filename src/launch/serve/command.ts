@@ -1,5 +1,5 @@
 // Decides whether a command line runs one member, or asks for the version or help.
-import { flagOfVariable } from "../settings/settings.ts";
+import { flagOfVariable } from "./sources.ts";
 
 /** Arguments and environment for running one member. */
 export interface ServerCommand {

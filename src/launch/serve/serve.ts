@@ -17,7 +17,7 @@ import { type AccessLogSettings, serverSettings } from "../../server/settings.ts
 import type { StoreEngine } from "../../storage/engineNames.ts";
 import type { LogOutputs } from "../../telemetry/outputs.ts";
 import { readHttpProxy } from "../settings/httpProxy.ts";
-import { gatherSettings, type SettingSources, type Settings } from "../settings/settings.ts";
+import type { Settings } from "../settings/settings.ts";
 import { authSettings } from "./auth.ts";
 import { type BootstrapFlags, bootstrapFlags } from "./bootstrapFlags.ts";
 import { type ClientSettings, clientListeners } from "./clientListeners.ts";
@@ -25,6 +25,7 @@ import { featureGates } from "./featureGates.ts";
 import { logOutputs } from "./logging.ts";
 import { readPeerTls } from "./peerTls.ts";
 import { initialRetentionMin, sharedOptions } from "./sharedOptions.ts";
+import { gatherSettings, type SettingSources } from "./sources.ts";
 import { readTracing } from "./tracing.ts";
 
 /** Options that are passed to the member unchanged. */

@@ -1,43 +1,23 @@
-// The command that runs members: reads the settings, starts the cluster, prints its state and stops
-// everything in order.
+// The command `serve`: starts one member, prints its state and stops it in order.
 
 import { readFileSync } from "node:fs";
 import { errorMessage } from "../../base/builtins.ts";
-import { ConfigError } from "../../base/configError.ts";
-import { defaultEtcdVersion, type EtcdVersion } from "../../base/etcdVersion.ts";
-import { FileError } from "../../base/fileError.ts";
-import { orStartError, StartError } from "../../base/startError.ts";
-import { explainHangup } from "../../cli/io/hangup.ts";
-import { ownName } from "../../cli/output/printedCommand.ts";
-import { release } from "../../cli/release.ts";
-import type { Cluster } from "../../cluster/cluster.ts";
-import type { ClusterOptions, MemberNotice } from "../../cluster/clusterOptions.ts";
+import { orStartError } from "../../base/startError.ts";
 import { isImage, thisContainer } from "../../cluster/container.ts";
 import { hasAllInitialMembers } from "../../cluster/identity.ts";
 import { isSecured } from "../../cluster/securedDirectory.ts";
-import { findServiceManager, servingStatus } from "../../cluster/serviceManager.ts";
-import { GracefulShutdown } from "../../cluster/shutdownSignals.ts";
+import { servingStatus } from "../../cluster/serviceManager.ts";
 import { SoloMember, type SoloOptions } from "../../cluster/solo.ts";
-import type { serverCommands } from "../../commandLine/catalog/serverCommands.ts";
-import type { SetupName } from "../../commandLine/catalog/setupCommands.ts";
-import { programName } from "../../commandLine/clientLine.ts";
-import { hideSecrets, nameProcess } from "../../commandLine/processName.ts";
-import { reportsPortInUse } from "../../net/bindError.ts";
 import { setDefaultProxy } from "../../net/proxyRules.ts";
 import { isTunnelUrl } from "../../net/tunnelUrl.ts";
 import { majorityOf } from "../../raft/quorum.ts";
 import { isInUse } from "../../storage/directory/dataDir.ts";
-import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import { RotatedFile } from "../../telemetry/logFile.ts";
 import { LogWriter } from "../../telemetry/logWriter.ts";
-import { requestLogReopen } from "../../telemetry/reopen.ts";
-import { type DevConfig, devConfig } from "../dev/dev.ts";
-import { firstSteps, formatServerHelp } from "../help.ts";
 import { chooseDirectories, withoutImageDefault } from "../image/directories.ts";
-import { admittingCheck, forwardHealthSocket, withHealthSocket } from "../image/healthSocket.ts";
+import { withHealthSocket } from "../image/healthSocket.ts";
 import { memberOnLoopback } from "../image/warnings.ts";
 import {
-  fitErrorsToTerminal,
   printAsJson,
   printError,
   printInfo,
@@ -45,73 +25,23 @@ import {
   printWarning,
   table,
 } from "../output/print.ts";
-import { gatherSettings, type Settings } from "../settings/settings.ts";
+import type { Settings } from "../settings/settings.ts";
 import { withStoredCertificates } from "./autoTls.ts";
 import { bitnamiWarnings, checkBitnamiVolume } from "./bitnami.ts";
 import { bootstrap, type Server } from "./bootstrap.ts";
-import {
-  requestsHelp,
-  requestsVersion,
-  type ServerCommand,
-  serverCommand,
-  withHelpAsFlag,
-} from "./command.ts";
+import type { ServerCommand } from "./command.ts";
 import { manageFreedMemory } from "./freedMemory.ts";
 import { preferTextAtTerminal } from "./logging.ts";
 import type { SecuredMember } from "./securedMember.ts";
 import { resolveDataDir, type ServeConfig, serveConfig } from "./serve.ts";
+import { printNotice, setUpServerProcess } from "./serverProcess.ts";
+import { gatherSettings } from "./sources.ts";
 
-async function runDev({ warnings, scenario, ...config }: DevConfig): Promise<void> {
-  for (const warning of warnings) printError(warning);
-  if (scenario.command.length > 0) {
-    const { runWithCluster } = await import("../dev/devCommand.ts");
-    process.exitCode = await runWithCluster(config, scenario, printError);
-    return;
-  }
-
-  const { startDev } = await import("../dev/devCluster.ts");
-  const { manager, shutdown } = setUpServerProcess();
-  const exitIfAllFailed = async (): Promise<void> => {
-    // The process also exits if the other members were killed.
-    process.exitCode = 1;
-    const { cluster } = (await starting.catch(() => undefined)) ?? {};
-    if (cluster?.members.every(({ state }) => state === "failed")) {
-      await cluster.close().finally(() => shutdown.exit());
-    }
-  };
-
-  const starting = startDev(
-    {
-      ...admittingCheck(config),
-      onMember: (notice) => {
-        report(notice);
-        if (notice.kind === "failed") void exitIfAllFailed();
-      },
-      onWaiting: (awaited) => manager?.starting(awaited),
-      signal: shutdown.signal,
-    },
-    scenario,
-    printInfo,
-  );
-
-  shutdown.closes(async () => {
-    const { cluster } = (await starting.catch(() => undefined)) ?? {};
-    await cluster?.drain();
-    await cluster?.close();
-  });
-
-  try {
-    const { cluster, gateway } = await starting;
-    manageFreedMemory(config.memoryBudgetBytes, printWarning);
-    forwardHealthSocket(gateway ?? cluster.endpoints[0] ?? "");
-    printCluster(cluster, gateway, config);
-    manager?.ready(`${servingStatus} at ${cluster.endpoints.join()}`);
-  } catch (error) {
-    if (!shutdown.signal.aborted) throw error;
-  }
-}
-
-async function runServe({ finishSetup, beforeStop, ...command }: ServerCommand): Promise<void> {
+export async function runServe({
+  finishSetup,
+  beforeStop,
+  ...command
+}: ServerCommand): Promise<void> {
   const environment = withoutImageDefault(command.environment);
   const sources = { ...command, environment, readFile: readFileSync, isInUse };
   const settings = gatherSettings(sources);
@@ -202,23 +132,6 @@ function logFeeds(
 }
 
 /**
- * @throws {StartError} if the working directory was removed, since Node cannot start threads there.
- */
-function setUpServerProcess(): Server {
-  try {
-    process.cwd();
-  } catch (error) {
-    const reason = "the working directory no longer exists: change to another directory and retry";
-    throw new StartError(reason, { cause: error });
-  }
-
-  nameProcess();
-  process.on("SIGUSR1", requestLogReopen);
-  const manager = findServiceManager(process.env, { onWarning: printError });
-  return { manager, shutdown: new GracefulShutdown(manager) };
-}
-
-/**
  * Longest wait for a leader before the start is reported as complete, as in etcd 3.6. This may be
  * the first of several members that are started one after the other.
  */
@@ -248,7 +161,7 @@ async function runSolo(server: SoloServer, options: SoloOptions): Promise<void> 
     listeners: withHealthSocket(options.listeners ?? {}),
     onWaiting: (awaited) => manager?.starting(awaited),
     onMember: (notice) => {
-      report(notice);
+      printNotice(notice);
 
       const { kind } = notice;
       const status = member.isExcluded ? excludedStatus : 1;
@@ -295,12 +208,6 @@ async function runSolo(server: SoloServer, options: SoloOptions): Promise<void> 
   }
 }
 
-/** Loads the benchmark only when it is used. */
-async function runBench(args: readonly string[]): Promise<void> {
-  const { runBenchCommand } = await import("../../../bench/cli.ts");
-  await runBenchCommand(args);
-}
-
 function printMember({ clientUrls }: SoloMember, options: SoloOptions, waiting: string): void {
   const { self, dataDir } = options;
   const { name, id, peerUrls } = self;
@@ -328,125 +235,4 @@ function describeWait({ self, seed, dataDir, forceAlone }: SoloOptions): string 
   if (isInUse(dataDir)) return "Waiting for a leader: a majority of the members must be running.";
   const voters = Math.max(1, seed.members.length);
   return `Waiting for a leader: ${majorityOf(voters)} of ${voters} members must be running.`;
-}
-
-function printCluster(
-  cluster: Cluster,
-  gateway: string | undefined,
-  { dataDir, ui, transport }: ClusterOptions,
-): void {
-  const rows = cluster.members.map(({ name, id, peerUrl, endpoint, role }) => {
-    const row = [name, id.toString(16)];
-    if (transport === "ws") row.push(peerUrl ?? "");
-    row.push(`http://${endpoint}`, role);
-    return row;
-  });
-  const peerColumn = transport === "ws" ? ["PEER URL"] : [];
-  printInfo(table([["NAME", "ID", ...peerColumn, "CLIENT URL", "ROLE"], ...rows]));
-  printInfo("");
-
-  printInfo(
-    dataDir === undefined ? "Data: in memory (lost when this process exits)." : `Data: ${dataDir}`,
-  );
-  printInfo("All members run in this process. In production, run one member per host.");
-  const endpoints = cluster.endpoints.join();
-  if (gateway !== undefined) printInfo(`Gateway: ${gateway} (one address for all members)`);
-  if (ui !== "off") printInfo(`Dashboard: http://${gateway ?? cluster.endpoints[0]}/ui/`);
-  printInfo(`Try: ${ownName(process.env)} put greeting hello --endpoints ${gateway ?? endpoints}`);
-  printInfo("");
-  printReady(endpoints);
-}
-
-function report({ name, kind, reason }: MemberNotice): void {
-  if (kind === "serving") {
-    printInfo(`member ${name} is serving again`);
-  } else if (kind === "removed") {
-    printError(`member ${name} is no longer in the cluster: ${reason}`);
-  } else {
-    const state = kind === "down" ? "is down" : "has failed and will not be restarted";
-    printError(`member ${name} ${state}: ${reason}`);
-  }
-}
-
-/** Scripts that call the program `etcd` read the first line. */
-function printVersions(args: readonly string[]): void {
-  const lines = [`quorlet Version: ${release()}`, `etcd Version: ${readReportedVersion(args)}`];
-  if (programName(process.argv) === "etcd") lines.reverse();
-  console.log(lines.join("\n"));
-}
-
-/** The version is printed even if the other settings are invalid. */
-function readReportedVersion(line: readonly string[]): EtcdVersion {
-  const args = line.filter((arg) => !/^--?version$/.test(arg));
-  try {
-    const settings = gatherSettings({ args, environment: process.env, readFile: readFileSync });
-    return settings.choice("reported-version");
-  } catch (error) {
-    if (error instanceof ConfigError) return defaultEtcdVersion;
-    throw error;
-  }
-}
-
-/** @param line the arguments after the name of the program. */
-export async function runServer(line: readonly string[]): Promise<void> {
-  explainHangup();
-  hideSecrets();
-  const isPlainEtcd = line.length === 0 && programName(process.argv) === "etcd";
-  const args = isPlainEtcd ? ["serve"] : withHelpAsFlag(line);
-  // Continue if the reader of the output has exited.
-  for (const stream of [process.stdout, process.stderr]) stream.on("error", () => undefined);
-
-  const isDev = args[0] === "dev";
-  try {
-    if (requestsVersion(args)) printVersions(args);
-    else if (requestsHelp(args)) process.stdout.write(formatServerHelp(args));
-    else await dispatch(args);
-  } catch (error) {
-    if (
-      error instanceof StartError ||
-      error instanceof ConfigError ||
-      error instanceof DataDirError ||
-      error instanceof FileError
-    ) {
-      // etcd has another text for this error, so none of its scripts reads this one.
-      if (reportsPortInUse(error.message)) fitErrorsToTerminal();
-      printError(error.message);
-      // Only the server imitates the exit codes of etcd.
-      process.exit(error instanceof ConfigError && !isDev ? error.exitCode : 1);
-    }
-    throw error;
-  }
-}
-
-type FirstWord<Name> = Name extends `${infer Word} ${string}` ? Word : Name;
-type Handler = (args: readonly string[]) => Promise<void>;
-
-/** `serve` is selected by `serverCommand`, since its name is optional. */
-const handlers: Readonly<Record<string, Handler>> = {
-  dev: (args) => runDev(devConfig(args, process.env)),
-  bench: runBench,
-  gateway: async (args) => (await import("../gateway/command.ts")).runGateway(args),
-} satisfies Record<FirstWord<Exclude<keyof typeof serverCommands, SetupName | "serve">>, Handler>;
-
-async function dispatch(args: readonly string[]): Promise<void> {
-  const [word, ...rest] = args;
-  const server = serverCommand(args, process.env);
-  if (server !== undefined) return runServe(server);
-
-  // Scripts for etcd, such as its own tests, read the errors of its commands through a terminal.
-  if (word !== "gateway") fitErrorsToTerminal();
-
-  if (word === undefined) {
-    process.stderr.write(firstSteps(ownName(process.env)));
-    process.exitCode = 1;
-    return;
-  }
-
-  if (word === "__complete") return runBench([word, ...rest.slice(1)]);
-  const handler = handlers[word];
-  if (handler !== undefined) return handler(rest);
-
-  const { runSetup } = await import("../setup/run.ts");
-  const member = await runSetup(word, rest);
-  if (member !== undefined) await runServe(member);
 }

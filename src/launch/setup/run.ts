@@ -4,9 +4,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { isError } from "../../base/builtins.ts";
 import { StartError } from "../../base/startError.ts";
 import { groupHelp, unknownCommand } from "../../cli/catalog/commandGroups.ts";
-import type { ServerRow } from "../../cli/command.ts";
 import { findHostMember, hostMemberNotice } from "../../cli/connection/target.ts";
 import { isSecured } from "../../cluster/securedDirectory.ts";
+import type { ServerRow } from "../../commandLine/catalog/commandRow.ts";
+import { formatCommandUsage } from "../../commandLine/catalog/serverCommands.ts";
 import {
   isSetupName,
   type SetupName,
@@ -20,7 +21,6 @@ import { parseToken, redactTokens } from "../../setup/joinToken.ts";
 import { LocalMember } from "../../setup/localMember.ts";
 import { isFinal } from "../../setup/request.ts";
 import { rotationAdvice } from "../../setup/rotationAdvice.ts";
-import { formatCommandUsage } from "../help.ts";
 import { printInfo, printWarning, table } from "../output/print.ts";
 import type { ServerCommand } from "../serve/command.ts";
 import { finishRotation, printAuthorities, rotateAuthorities } from "./authorities.ts";
@@ -103,7 +103,7 @@ export async function runSetup(
     const expected = row.usage?.split(" ") ?? [];
     const countMin = expected.filter((operand) => !operand.startsWith("[")).length;
     if (operands.length < countMin || operands.length > expected.length) {
-      throw usageError(`invalid arguments; usage: ${formatCommandUsage(found)}`);
+      throw usageError(`invalid arguments; usage: ${formatCommandUsage(found, row)}`);
     }
 
     const callsMember = row.baseFlags === undefined && "data-dir" in row.flags;

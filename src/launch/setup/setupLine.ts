@@ -5,7 +5,8 @@ import type { FlagName } from "../../commandLine/flags/flagName.ts";
 import { parseLine, splitOperands, usageError } from "../../commandLine/flags/serverSyntax.ts";
 import { yearMs } from "../../pki/issue.ts";
 import { printWarning } from "../output/print.ts";
-import { flagOfVariable, readLine, Settings } from "../settings/settings.ts";
+import { flagOfVariable } from "../serve/sources.ts";
+import { readLine, Settings } from "../settings/settings.ts";
 
 export interface SetupLine {
   readonly operands: readonly string[];

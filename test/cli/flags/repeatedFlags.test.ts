@@ -6,7 +6,7 @@ import { warnOfRepeatedFlags } from "../../../bench/repeatedFlags.ts";
 import { parseLine } from "../../../src/cli/flags/clientSyntax.ts";
 import { globalFlags } from "../../../src/cli/globals.ts";
 import { devConfig } from "../../../src/launch/dev/dev.ts";
-import { gatherSettings } from "../../../src/launch/settings/settings.ts";
+import { gatherSettings } from "../../../src/launch/serve/sources.ts";
 import { ownCtl } from "../testEnvironment.ts";
 
 const warningOf = (flag: string): string =>

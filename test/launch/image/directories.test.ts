@@ -4,11 +4,10 @@ import { mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
-import { type Container, parseMounts } from "../../../src/cluster/container.ts";
+import { type Container, outsideVolume, parseMounts } from "../../../src/cluster/container.ts";
 import type { FlagName } from "../../../src/commandLine/flags/flagName.ts";
 import { chooseDirectories, withoutImageDefault } from "../../../src/launch/image/directories.ts";
-import { outsideVolume } from "../../../src/launch/image/warnings.ts";
-import { gatherSettings } from "../../../src/launch/settings/settings.ts";
+import { gatherSettings } from "../../../src/launch/serve/sources.ts";
 
 const folder = tempDir();
 const own = "/var/lib/quorlet";

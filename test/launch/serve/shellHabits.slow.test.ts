@@ -8,7 +8,7 @@ import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { release } from "../../../src/cli/release.ts";
 import { devConfig } from "../../../src/launch/dev/dev.ts";
 import { bitnamiWarnings, checkBitnamiVolume } from "../../../src/launch/serve/bitnami.ts";
-import { gatherSettings } from "../../../src/launch/settings/settings.ts";
+import { gatherSettings } from "../../../src/launch/serve/sources.ts";
 import { ownCtl } from "../../cli/testEnvironment.ts";
 import { serverEntry } from "../../support/paths.ts";
 import { timeoutMs } from "../../support/servers/setupHost.ts";

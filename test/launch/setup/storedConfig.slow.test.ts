@@ -11,7 +11,7 @@ import { Cluster } from "../../../src/cluster/cluster.ts";
 import { isSecured } from "../../../src/cluster/securedDirectory.ts";
 import { SecuredMember } from "../../../src/launch/serve/securedMember.ts";
 import { type ServeConfig, serveConfig } from "../../../src/launch/serve/serve.ts";
-import { gatherSettings } from "../../../src/launch/settings/settings.ts";
+import { gatherSettings } from "../../../src/launch/serve/sources.ts";
 import { formatToken, newSecret } from "../../../src/setup/joinToken.ts";
 import { LocalMember } from "../../../src/setup/localMember.ts";
 import { isInUse } from "../../../src/storage/directory/dataDir.ts";

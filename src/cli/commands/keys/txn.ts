@@ -5,6 +5,7 @@ import { parseInt64, quoted, unquoted } from "../../../admin/text/goText.ts";
 import { LeaseId } from "../../../base/brand.ts";
 import { emptyBytes, utf8Text } from "../../../base/bytes.ts";
 import { parsed } from "../../../client/kv/results.ts";
+import type { Tool } from "../../../commandLine/clientLine.ts";
 import { decodeTxnResponse } from "../../../protocol/proto/decodeResponses.ts";
 import { encodeTxnRequest } from "../../../protocol/proto/encodeRequests.ts";
 import {
@@ -14,7 +15,7 @@ import {
   type RequestOp,
 } from "../../../protocol/proto/kv.ts";
 import { Writer } from "../../../protocol/proto/writer.ts";
-import { command, type Tool } from "../../command.ts";
+import { command } from "../../command.ts";
 import {
   type FlagTable,
   parseFlagValues,
