@@ -13,16 +13,22 @@ import {
 } from "./record.ts";
 import type { OpenSegment } from "./replay.ts";
 
-/** A read has at least this length, to include neighbours, unless the segment ends first. */
-const readBytes = 128 * 1024;
+/** The longest read, unless its first entry is longer. */
+const readBytesMax = 128 * 1024;
+
+interface LogSegments {
+  segmentOf(sequence: number): OpenSegment;
+  /** An offset after which the segment has no records. */
+  endOf(segment: OpenSegment): number;
+}
 
 export class EntryReader {
   readonly #index: EntryIndex;
-  readonly #segmentOf: (sequence: number) => OpenSegment;
+  readonly #segments: LogSegments;
 
-  constructor(index: EntryIndex, segmentOf: (sequence: number) => OpenSegment) {
+  constructor(index: EntryIndex, segments: LogSegments) {
     this.#index = index;
-    this.#segmentOf = segmentOf;
+    this.#segments = segments;
   }
 
   /**
@@ -32,13 +38,22 @@ export class EntryReader {
    */
   read(from: number, to: number): Entry[] {
     const place = this.#index.place(from);
-    const segment = this.#segmentOf(place.sequence);
-    let bytes = readAt(segment, place.offset, readBytes);
+    const segment = this.#segments.segmentOf(place.sequence);
+    // The entries of a failed write have no valid offsets, so the difference can be negative.
+    const wantedBytes = Math.max(recordHeadBytes, this.#findEnd(segment, to) - place.offset);
+
+    let bytes = readAt(segment, place.offset, Math.min(wantedBytes, readBytesMax));
     const first = readRecordHead(bytes, dataViewOf(bytes), 0, segment.seed);
     if (first && first.payloadBytes + recordHeadBytes > bytes.length) {
       bytes = readAt(segment, place.offset, first.payloadBytes + recordHeadBytes);
     }
     return this.#parse(bytes, segment, { from, to });
+  }
+
+  /** The offset at which the entries before `to` have ended in this segment. */
+  #findEnd(segment: OpenSegment, to: number): number {
+    const next = to < this.#index.next ? this.#index.place(to) : undefined;
+    return next?.sequence === segment.sequence ? next.offset : this.#segments.endOf(segment);
   }
 
   #parse(

@@ -1,5 +1,6 @@
 // Writes a log: one active segment, one write per batch, one sync for many batches.
 
+import { unreachable } from "../../base/assert.ts";
 import { errorCode, errorMessage } from "../../base/builtins.ts";
 import type { Histogram } from "../../base/collections/histogram.ts";
 import type { Clock, Log } from "../../base/ports.ts";
@@ -117,9 +118,14 @@ export class LogFile {
     if (this.#isOutOfSpace && !this.#isPreparing) this.#prepare();
   }
 
-  /** The segments in ascending order; the last one is active. */
-  get segments(): readonly OpenSegment[] {
-    return this.#segments;
+  segmentOf(sequence: number): OpenSegment {
+    const first = this.#segments[0]?.sequence ?? 0;
+    return this.#segments[sequence - first] ?? unreachable(`segment ${sequence} was dropped`);
+  }
+
+  /** An offset after which the segment has no records. */
+  endOf(segment: OpenSegment): number {
+    return segment === this.#active ? this.#offset : segment.file.bytes;
   }
 
   /** Whether a batch of `batchBytes`, without padding, fits into the active segment. */
