@@ -25,8 +25,8 @@ export interface RunOptions {
   readonly faultKinds?: readonly Kind[] | undefined;
   /** See RoundParts. */
   readonly heavyKeys?: number | undefined;
-  /** Another build than that of this tree. */
-  readonly build?: string;
+  /** The checkout that the cluster runs. Default: this one. */
+  readonly root?: string;
 }
 
 export interface RunResult {
@@ -95,9 +95,9 @@ const added = (a: RunResult, b: RunResult): RunResult => ({
 });
 
 export async function runRounds(options: RunOptions): Promise<RunResult> {
-  const { from, rounds, msMax, onRound, faultKinds, heavyKeys, build } = options;
+  const { from, rounds, msMax, onRound, faultKinds, heavyKeys, root } = options;
   const startMs = performance.now();
-  await using cluster = await ClusterHandle.start(build);
+  await using cluster = await ClusterHandle.start(root);
   const probe = new Probe(cluster);
   const settled = new Settled();
   const members = new Members();
