@@ -1,4 +1,5 @@
 // Checks numbers and names in arguments before anything is sent. Each error names its argument.
+import { type Duration, isDuration, toMs, toSeconds } from "./duration.ts";
 
 /** The longest delay of a timer, about 24 days. */
 export const timerMsMax = 0x7fff_ffff;
@@ -8,7 +9,8 @@ export const timerMsMax = 0x7fff_ffff;
  * longest delay.
  * @throws {RangeError}
  */
-export function clampTimeoutMs(value: number, name = "timeoutMs"): number {
+export function clampTimeoutMs(timeout: number | Duration, name = "timeoutMs"): number {
+  const value = toMs(name, timeout);
   if (typeof value !== "number" || Number.isNaN(value)) {
     throw new RangeError(`${name} must be a number of milliseconds; received ${describe(value)}`);
   }
@@ -40,9 +42,10 @@ export function checkOptionalInteger(name: string, value: number | undefined): n
  * Rounds a TTL up to whole seconds.
  * @throws {RangeError}
  */
-export function roundUpTtl(ttl: number): number {
-  const seconds = Math.ceil(ttl);
-  if (typeof ttl === "number" && Number.isSafeInteger(seconds) && seconds >= 0) return seconds;
+export function roundUpTtl(ttl: number | Duration): number {
+  const exact = toSeconds("ttl", ttl);
+  const seconds = Math.ceil(exact);
+  if (typeof exact === "number" && Number.isSafeInteger(seconds) && seconds >= 0) return seconds;
   throw new RangeError(`ttl must be a non-negative number of seconds; received ${describe(ttl)}`);
 }
 
@@ -79,5 +82,6 @@ export function describe(value: unknown): string {
   if (typeof value === "bigint") return `${value}n`;
   if (typeof value === "function") return "a function";
   if (Array.isArray(value)) return "an array";
+  if (isDuration(value)) return String(value);
   return typeof value === "object" && value !== null ? "an object" : String(value);
 }

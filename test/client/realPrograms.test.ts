@@ -13,6 +13,7 @@ import { errNoLeader, errResponseTooLarge } from "../../src/base/errors.ts";
 import { CallError, deadlineExceeded } from "../../src/client/callError.ts";
 import type { KeyStore } from "../../src/client/concurrency/keyStore.ts";
 import type { Channel } from "../../src/client/connection/channel.ts";
+import type { WaitOptions } from "../../src/client/connection/retry.ts";
 import { isPermanent } from "../../src/client/helpers/backgroundTask.ts";
 import { CleanupTimeout } from "../../src/client/helpers/cleanupTimeout.ts";
 import { type PageOptions, readRangePages } from "../../src/client/kv/pages.ts";
@@ -282,7 +283,7 @@ test("helpers that close in turn wait for an outage only once", async (t) => {
   t.mock.method(realTime, "nowMs", () => 0);
   const cleanup = new CleanupTimeout();
   const timeouts: unknown[] = [];
-  const timeOut = ({ timeoutMs }: { timeoutMs?: number | undefined }): Promise<never> => {
+  const timeOut = ({ timeoutMs }: WaitOptions): Promise<never> => {
     timeouts.push(timeoutMs);
     return Promise.reject(deadlineExceeded());
   };

@@ -8,6 +8,7 @@ import {
   deadlineExceeded,
   isClosed,
 } from "../callError.ts";
+import { type Duration, toMs } from "../duration.ts";
 import { clampTimeoutMs } from "../numbers.ts";
 import { realTime, timer } from "../platform.ts";
 import { anyOf, onAbort } from "../signals.ts";
@@ -115,18 +116,22 @@ export function within<T>(
   if (timeoutMs === undefined && signal === undefined) return work;
 
   return new Promise((resolve, reject) => {
+    // The work is observed first, so that its failure is handled even if the timeout is invalid.
+    work.then(resolve, reject);
+    const limitMs = timeoutMs === undefined ? undefined : Math.max(0, toMs("timeoutMs", timeoutMs));
+
     const abort = (): void => reject(callAborted(signal));
     if (signal?.aborted) abort();
     const stopListening = onAbort(signal, abort);
 
     const onDeadline = (): void => reject(deadlineExceeded());
-    const deadlineTimer =
-      timeoutMs === undefined ? undefined : timer(onDeadline, Math.max(0, timeoutMs));
+    const deadlineTimer = limitMs === undefined ? undefined : timer(onDeadline, limitMs);
 
-    work.then(resolve, reject).finally(() => {
+    const cleanUp = (): void => {
       deadlineTimer?.stop();
       stopListening();
-    });
+    };
+    work.then(cleanUp, cleanUp);
   });
 }
 
@@ -135,7 +140,7 @@ export interface WaitOptions {
    * Limits the whole wait, including retries, in milliseconds. The call then fails with the reason
    * "deadline". Default: no overall limit, unless the method documents one.
    */
-  readonly timeoutMs?: number | undefined;
+  readonly timeoutMs?: number | Duration | undefined;
   /** Aborts the wait. The call then fails with the reason "aborted". Default: none. */
   readonly signal?: AbortSignal | undefined;
 }
@@ -169,7 +174,7 @@ export interface IterationOptions extends WaitOptions {
    * does not count. To limit the total duration, pass `AbortSignal.timeout(ms)` as `signal`. After
    * a timeout or abort, the iteration fails and its stream is closed. Default: no limit.
    */
-  readonly timeoutMs?: number | undefined;
+  readonly timeoutMs?: number | Duration | undefined;
 }
 
 /** Runs an iteration with a signal that also aborts if one item takes longer than the timeout. */

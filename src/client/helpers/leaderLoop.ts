@@ -1,9 +1,11 @@
 // Campaigns in an election again and again, and runs a function while this process leads.
+
 import type { Compare } from "../../protocol/proto/kv.ts";
 import { isClosed } from "../callError.ts";
 import type { Lease } from "../concurrency/lease.ts";
 import { ttlDefault } from "../concurrency/lock.ts";
 import type { CallOptions } from "../connection/channel.ts";
+import type { Duration } from "../duration.ts";
 import { type Bytes, toOwnBytes } from "../kv/requests.ts";
 import { op } from "../kv/txn.ts";
 import { roundUpTtl } from "../numbers.ts";
@@ -21,7 +23,7 @@ import type { HelperStore } from "./helperStore.ts";
 
 export interface LeadOptions extends HelperOptions {
   /** The seconds until another process takes over if this one fails. Default: 10. */
-  readonly ttl?: number | undefined;
+  readonly ttl?: number | Duration | undefined;
 }
 
 const leadOptions: OptionsOf<LeadOptions> = { ttl: true, ...helperOptions };

@@ -1,5 +1,6 @@
 // Runs the function of a transaction and commits its writes, again and again until there is no
 // conflict. Only a commit that certainly had no effect is followed by another.
+
 import { fromLatin1 } from "../../base/bytes.ts";
 import { errTooManyOps, StatusCode } from "../../base/errors.ts";
 import type { Compare, RequestOp } from "../../protocol/proto/kv.ts";
@@ -14,6 +15,7 @@ import {
   within,
   withTimeout,
 } from "../connection/retry.ts";
+import type { Duration } from "../duration.ts";
 import { requireFunction } from "../helpers/backgroundTask.ts";
 import { quoteKey } from "../kv/requests.ts";
 import type { TxnResult } from "../kv/results.ts";
@@ -26,7 +28,7 @@ import { Transaction } from "./transaction.ts";
 
 export interface TransactionOptions extends WaitOptions {
   /** Limits all runs of the function and the commit together, in milliseconds. Default: 30,000. */
-  readonly timeoutMs?: number | undefined;
+  readonly timeoutMs?: number | Duration | undefined;
   /**
    * Conditions that must hold at the commit, such as `lock.held`. If one is false, the transaction
    * rejects with the code FAILED_PRECONDITION. An explicit `undefined`, as from `lock?.held`,

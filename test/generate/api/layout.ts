@@ -38,7 +38,7 @@ required. Without a stated default, it is then false or has no effect.
       `connect connectFromEnv connectFromDirectory quorlet/browser:connect ConnectOptions Client
       Client.namespace Client.on ConnectionEvent Client.close`,
     ),
-    chapter("Timeouts and retries", "CallOptions WaitOptions"),
+    chapter("Timeouts and retries", "CallOptions WaitOptions Duration"),
     chapter(
       "Reading",
       "Client.get Client.getAll Client.scan Client.pages KeyValue Header Bytes KeyRange",
@@ -80,8 +80,8 @@ introduction also applies here.
   chapters: [
     chapter(
       "History",
-      `Client.history Client.revisionAt PointInTime Client.revert RevertChange Client.compact
-      Client.historyId`,
+      `Client.history Client.revisionAt PointInTime Instant Client.revert RevertChange
+      Client.compact Client.historyId`,
     ),
     chapter("Status", "Client.status Client.memberList ClusterMember"),
     chapter("Usage", "Client.usage UsageTotal UsageEntry KeyUsageEntry"),
