@@ -7,6 +7,7 @@ import type { MemberService } from "../member/service.ts";
 import type { MethodPath, StreamPath, UnaryPath } from "../protocol/methods.ts";
 import { fencePath } from "../protocol/ordering/fence.ts";
 import { configPaths, quotaPaths } from "../protocol/proto/configCodec.ts";
+import { incrementPath } from "../protocol/proto/counterCodec.ts";
 import { historyIdPath } from "../protocol/proto/historyCodec.ts";
 import { revisionAtPath, revisionTimesPath } from "../protocol/proto/timeCodec.ts";
 import { Writer } from "../protocol/proto/writer.ts";
@@ -25,6 +26,7 @@ import { createFenceMethod } from "./fence.ts";
 import { Headers } from "./header.ts";
 import { HealthService } from "./health.ts";
 import { HistoryService } from "./history.ts";
+import { CounterService } from "./kv/counter.ts";
 import { KvService } from "./kv/kv.ts";
 import { LeaseService } from "./leases/lease.ts";
 import { Claims } from "./locks/claims.ts";
@@ -149,6 +151,7 @@ function bindHandlers(member: MemberService, shared: SharedParts): MethodTable {
   const { writer, limits, authParts, observers, userLimits, removals, claims } = shared;
   const headers = new Headers(member);
   const kv = new KvService(member, headers, writer, limits);
+  const counter = new CounterService(member, headers, writer, limits);
   const cluster = new ClusterService(member, headers, writer);
   const maintenance = new MaintenanceService(member, headers, writer, shared.reportedVersion);
   const auth = new AuthService(member, headers, writer, authParts);
@@ -209,6 +212,7 @@ function bindHandlers(member: MemberService, shared: SharedParts): MethodTable {
     "/v3electionpb.Election/Resign": election.resign,
     "/grpc.health.v1.Health/Check": health.check,
     "/grpc.health.v1.Health/List": health.list,
+    [incrementPath]: counter.increment,
     [configPaths.list]: config.list,
     [configPaths.set]: config.set,
     [configPaths.unset]: config.unset,

@@ -11,6 +11,7 @@ import { Table } from "../storage/engine.ts";
 import { CheckerSet } from "./checkers/checkerSet.ts";
 import { check } from "./checkers/violation.ts";
 import { ConfigClient } from "./clients/configClient.ts";
+import { CounterClient } from "./clients/counterClient.ts";
 import { DisturbingClients } from "./clients/disturbingClients.ts";
 import { LeaseClient } from "./clients/leaseClient.ts";
 import { LockClient } from "./clients/lockClient.ts";
@@ -62,6 +63,7 @@ export class SimCluster {
   readonly lockClients: readonly LockClient[];
   readonly userClients: readonly UserClient[];
   readonly orderedClients: readonly OrderedClient[];
+  readonly counterClient: CounterClient;
 
   readonly faults: Faults;
   readonly operator: Operator;
@@ -153,6 +155,7 @@ export class SimCluster {
       { length: config.features.orderedClients },
       (_, id) => new OrderedClient(world, { id, members, checker: checkers.lateWrites }),
     );
+    this.counterClient = new CounterClient(world, checkers.counters, members);
     checkers.onLargeDeletion = (id) => {
       for (const client of this.watchClients) client.onLargeDeletion(id);
     };
@@ -183,6 +186,7 @@ export class SimCluster {
     for (const client of this.lockClients) client.begin();
     for (const client of this.userClients) client.begin();
     for (const client of this.orderedClients) client.begin();
+    this.counterClient.begin();
   }
 
   /**

@@ -114,13 +114,15 @@ const choices = {
    * start from different files (3).
    */
   restores: [1, 1, 1, 2, 2, 2, 3],
+  /** Mean time between bursts of increments. */
+  incrementUs: [0, 200_000, 600_000],
 } as const;
 
 export type Features = Readonly<Record<keyof typeof choices, number>>;
 
-const buildFeatures = (pick: (values: readonly number[]) => number): Features =>
+const buildFeatures = (pick: (values: readonly number[], name: string) => number): Features =>
   Object.fromEntries(
-    Object.entries(choices).map(([name, values]) => [name, pick(values)]),
+    Object.entries(choices).map(([name, values]) => [name, pick(values, name)]),
   ) as Features;
 
 export const noFeatures = buildFeatures(() => 0);
@@ -131,9 +133,11 @@ export const isArbiterIn = ({ arbiter, preferredLeader }: Features, id: MemberId
 /** Some seeds have few features, since one can mask the defects of another. Others have most. */
 export function drawFeatures(random: Prng): Features {
   const percent = 10 + random.integer(90);
-  return buildFeatures((values) =>
-    random.integer(100) < percent ? (values[random.integer(values.length)] ?? 0) : 0,
-  );
+  return buildFeatures((values, name) => {
+    // A separate stream keeps the runs of the seeds without increments, on which tests depend.
+    const source = name === "incrementUs" ? random.fork() : random;
+    return source.integer(100) < percent ? (values[source.integer(values.length)] ?? 0) : 0;
+  });
 }
 
 export const mayRunOutOfSpace = ({ quotaBytes, indexBytes, diskKib }: Features): boolean =>

@@ -169,6 +169,10 @@ export class FakeMember implements MemberService {
     this.proposed.push({ kind, body: Buffer.from(body), completion });
   }
 
+  hasFeature(): boolean {
+    return true;
+  }
+
   useFeature(_feature: Feature, completion: Completion<void>): void {
     completion.onResult();
   }

@@ -118,6 +118,7 @@ const watchOptions = {
   watch_id: 7,
   fragment: true,
 };
+const notCounter = { error: /must be a signed 64-bit integer/ };
 const noMember = { error: /member not found/ };
 /** test/server/enrollment checks the certificates. */
 const noCertificate = { error: /requires gRPC with a client certificate/ };
@@ -196,6 +197,11 @@ export const methodCases: Readonly<Record<MethodPath, readonly MethodCase[]>> = 
 
   "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo": [["nothing", {}, local]],
   "/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo": [["nothing", {}, local]],
+
+  "/quorlet.Counter/Increment": [
+    ["readWrite", key, notCounter],
+    ["readWrite", { ...key, by: -2, max: 5, TTL: 60, safe_integer: true }, notCounter],
+  ],
 
   "/quorlet.History/Identity": withBothConsistencies("user", {}),
   "/quorlet.History/RevisionAt": [["user", {}, { ...linearizable, error: /recorded/ }]],

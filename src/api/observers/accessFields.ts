@@ -20,7 +20,7 @@ export const keyBytesMax = 1_024;
 export const fieldValuesMax = 1_000;
 
 /** Fields with users' data or credentials, which are left out. */
-const secrets: ReadonlySet<string> = new Set(["value", "password", "hashedPassword"]);
+const secrets: ReadonlySet<string> = new Set(["value", "by", "password", "hashedPassword"]);
 /** Ids that are formatted as by `etcdctl`. */
 const ids: ReadonlySet<string> = new Set(["ID", "lease", "memberID", "targetID"]);
 

@@ -144,6 +144,7 @@ class MethodLogger {
       case "KV/DeleteRange":
         return { deleted: Number(number) };
       case "KV/Txn":
+      case "Counter/Increment":
         return { succeeded: number === "1" };
       case "Lease/LeaseGrant":
         return { lease: BigInt(number).toString(16) };

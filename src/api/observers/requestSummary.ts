@@ -5,6 +5,7 @@ import { withPrefix } from "../../base/collections/intervals.ts";
 import type { Interval } from "../../base/collections/rangeTree.ts";
 import { isWrite, type MethodPath, methodProperties } from "../../protocol/methods.ts";
 import type { KeySpan } from "../../protocol/proto/auth.ts";
+import { decodeIncrementRequest } from "../../protocol/proto/counterCodec.ts";
 import {
   decodeDeleteRangeRequest,
   decodePutRequest,
@@ -43,6 +44,7 @@ const keyReaders: Readonly<Record<string, KeyReader>> = {
   "/etcdserverpb.KV/RangeStream": createKeyReader(decodeRangeRequest, keysOfSpan),
   "/etcdserverpb.KV/Put": createKeyReader(decodePutRequest, keysOfKey),
   "/etcdserverpb.KV/DeleteRange": createKeyReader(decodeDeleteRangeRequest, keysOfSpan),
+  "/quorlet.Counter/Increment": createKeyReader(decodeIncrementRequest, keysOfKey),
   "/v3lockpb.Lock/Lock": createKeyReader(decodeLockRequest, keysOfQueue),
   "/v3lockpb.Lock/Unlock": createKeyReader(decodeUnlockRequest, keysOfKey),
   "/v3electionpb.Election/Campaign": createKeyReader(decodeCampaignRequest, keysOfQueue),

@@ -13,6 +13,7 @@ export const orderedPaths: ReadonlySet<string> = new Set([
   "/etcdserverpb.KV/Put",
   "/etcdserverpb.KV/DeleteRange",
   "/etcdserverpb.KV/Txn",
+  "/quorlet.Counter/Increment",
 ]);
 
 /** A transaction that only reads may be serializable, and must then succeed without a quorum. */

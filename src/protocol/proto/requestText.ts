@@ -27,6 +27,8 @@ export const deleteRangeText = (request: DeleteRangeRequest): string =>
   buildText((text) => text.within("delete_range", () => writeDeleteRange(text, request)));
 export const changingTxnText = (request: TxnRequest): string =>
   buildText((text) => text.within("txn", () => writeTxn(text, request)));
+export const incrementText = ({ key }: { readonly key: Uint8Array }): string =>
+  buildText((text) => text.within("increment", () => text.key("key", key)));
 export const compactionText = ({ revision, physical }: CompactionRequest): string =>
   `compaction:<revision:${revision} physical:${physical}>`;
 export const leaseGrantText = ({ id, ttlSec }: LeaseGrantRequest): string =>

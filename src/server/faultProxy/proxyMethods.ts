@@ -9,6 +9,7 @@ import {
   decodeMemberListResponse,
   encodeMemberListResponse,
 } from "../../protocol/proto/clusterCodec.ts";
+import { decodeIncrementResponse, incrementPath } from "../../protocol/proto/counterCodec.ts";
 import { decodeTxnResponse } from "../../protocol/proto/decodeResponses.ts";
 import { encodeHeaderIds } from "../../protocol/proto/encodeResponses.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
@@ -42,8 +43,7 @@ export function proxyMethods(methods: MethodTable, hooks: ProxyHooks): MethodTab
       if (!hooks.isLossPending()) return call;
       return new InterceptedCall(call, (response) => {
         if (call.cancelled) return response;
-        const isWrite = path !== txnPath || hasWrite(decodeTxnResponse(response));
-        if (isWrite) hooks.onApplied(call.address ?? "");
+        if (hasWritten(path, response)) hooks.onApplied(call.address ?? "");
         return response;
       });
     });
@@ -52,6 +52,14 @@ export function proxyMethods(methods: MethodTable, hooks: ProxyHooks): MethodTab
   // A client that discovers the members would otherwise leave the proxy.
   wrap(memberListPath, (call) => new InterceptedCall(call, (list) => withProxyUrls(list, hooks)));
   return { unary, stream: methods.stream };
+}
+
+function hasWritten(path: string, response: Uint8Array): boolean {
+  if (path === txnPath) return hasWrite(decodeTxnResponse(response));
+  if (path !== incrementPath) return true;
+
+  const increment = decodeIncrementResponse(response);
+  return !(increment instanceof Malformed) && increment.succeeded;
 }
 
 /** Whether the branch that ran contains a write. */

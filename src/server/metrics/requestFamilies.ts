@@ -29,6 +29,7 @@ const commandNames: Readonly<Record<number, string>> = {
   [CommandKind.quotaCounts]: "QuotaCounts",
   [CommandKind.fence]: "Fence",
   [CommandKind.fenceAcknowledgement]: "FenceAcknowledgement",
+  [CommandKind.increment]: "Increment",
 } satisfies Record<CommandKind, string>;
 
 /** Two kinds never share a name, which would repeat a series. */

@@ -11,6 +11,7 @@ import type { DurableRecord } from "../storage/durableRecord.ts";
 import { changesAt } from "./changes.ts";
 import { Committed, type MembershipParts } from "./committed.ts";
 import { checkCopies } from "./copies.ts";
+import { CounterChecker } from "./counters.ts";
 import { checkSent } from "./durability.ts";
 import { EqualState } from "./equalState.ts";
 import { History } from "./history.ts";
@@ -48,6 +49,7 @@ export class CheckerSet {
   readonly servedData: ServedData;
   readonly watches: WatchChecker;
   readonly leases: LeaseChecker;
+  readonly counters: CounterChecker;
   readonly locks = new LockChecker();
   readonly lateWrites = new LateWrites();
   readonly permissions = new PermissionChecker();
@@ -83,9 +85,11 @@ export class CheckerSet {
       else if (this.permissions.owns(changes)) this.permissions.onRevision(changes);
       else if (this.locks.owns(changes)) this.locks.onRevision(revision, changes);
       else if (this.lateWrites.owns(changes)) this.lateWrites.onRevision(changes);
+      else if (this.counters.owns(changes)) this.counters.onRevision(revision, changes);
       else this.writes.onRevision(revision, changes, queue.nowUs);
     });
 
+    this.counters = new CounterChecker(this.history, () => queue.nowUs, driftMax);
     this.responses = new ResponseChecker(this.history, this.writes);
     this.serializable = new Serializable(this.responses);
     this.watches = new WatchChecker(this.history);
@@ -177,6 +181,7 @@ export class CheckerSet {
     this.#compareStates(status.id, applier);
     this.times.afterTurn(status.id, applier);
     this.locks.afterTurn(applier);
+    this.counters.afterTurn(status.id, applier);
     this.#quotaLimits.afterTurn(status.id, applier);
     this.lateWrites.afterTurn(status.id);
 

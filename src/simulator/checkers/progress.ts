@@ -30,6 +30,7 @@ export function checkProgress(cluster: SimCluster): void {
   for (const client of cluster.lockClients) client.end();
   for (const client of cluster.userClients) client.end();
   for (const client of cluster.orderedClients) client.end();
+  cluster.counterClient.end();
 
   waitFor(
     cluster,
@@ -59,7 +60,7 @@ export function checkProgress(cluster: SimCluster): void {
   checkMembersBecomeIdle(cluster);
   checkMaintenanceEnds(cluster);
   for (const member of members) checkServes(cluster, member);
-  if (cluster.leaseClients.length + cluster.lockClients.length > 0) checkLeasesEnd(cluster);
+  checkLeasesEnd(cluster);
 
   waitFor(cluster, serveUs, "applied indexes do not converge", () =>
     haveEqualAppliedIndex(members),
@@ -151,6 +152,7 @@ function checkLeasesEnd(cluster: SimCluster): void {
   const liveKeys = (): readonly string[] => [
     ...checkers.leases.liveKeys,
     ...checkers.locks.liveKeys,
+    ...checkers.counters.liveKeys,
   ];
   waitFor(
     cluster,

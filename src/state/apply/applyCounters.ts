@@ -14,11 +14,14 @@ const leaseKinds: readonly CommandKind[] = [
   CommandKind.leaseExpire,
 ];
 
+/** Whether a command is not a put, a deletion, a transaction or an increment. */
+const isControl = (kind: CommandKind): boolean =>
+  kind > CommandKind.txn && kind !== CommandKind.increment;
+
 export class ApplyCounters {
   /** Number of commands in the present group of entries, and the kinds among them. */
   commands = 0;
   kinds: CommandKind[] = [];
-  /** Whether the group has a command that is not a put, a deletion or a transaction. */
   hasControlCommands = false;
   /** Number of the group's commands by kind. */
   readonly done = new Float64Array(kindsMax);
@@ -32,7 +35,7 @@ export class ApplyCounters {
 
   /** Whether the group has a control command that does not concern leases. */
   get hasAdminCommands(): boolean {
-    return this.kinds.some((kind) => kind > CommandKind.txn && !leaseKinds.includes(kind));
+    return this.kinds.some((kind) => isControl(kind) && !leaseKinds.includes(kind));
   }
 
   startGroup(): void {
@@ -50,7 +53,7 @@ export class ApplyCounters {
     const isRejected = outcome?.kind === "rejected";
     const counts = isRejected ? this.rejected : this.done;
     if (this.done[kind] === 0 && this.rejected[kind] === 0) this.kinds.push(kind);
-    if (kind > CommandKind.txn) this.hasControlCommands = true;
+    if (isControl(kind)) this.hasControlCommands = true;
     this.commands++;
     counts[kind] = (counts[kind] ?? 0) + 1;
 

@@ -2,6 +2,7 @@
 // uses replicated state, so all members decide alike.
 import type { LeaseId } from "../../base/brand.ts";
 import type { EtcdError } from "../../base/errors.ts";
+import type { IncrementRequest } from "../../protocol/proto/counterCodec.ts";
 import type {
   CompactionRequest,
   DeleteRangeRequest,
@@ -15,6 +16,7 @@ export type Command =
   | { readonly kind: "put"; readonly request: PutRequest }
   | { readonly kind: "deleteRange"; readonly request: DeleteRangeRequest }
   | { readonly kind: "txn"; readonly request: TxnRequest }
+  | { readonly kind: "increment"; readonly request: IncrementRequest }
   | { readonly kind: "compact"; readonly request: CompactionRequest }
   | { readonly kind: "leaseGrant"; readonly request: LeaseGrantRequest }
   | { readonly kind: "leaseRevoke"; readonly id: LeaseId }

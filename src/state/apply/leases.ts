@@ -15,7 +15,7 @@ import type { Checkpoints, Expiry, LeaseCommandHeader } from "./leaseCommands.ts
 import type { LeaseCommandResult, LeaseGrantResult, LeaseRevokeResult } from "./outcome.ts";
 
 /** Longest TTL that etcd grants, in seconds: about 285 years. */
-const leaseTtlSecMax = 9_000_000_000;
+export const leaseTtlSecMax = 9_000_000_000;
 
 export interface LeaseState {
   readonly store: Store;

@@ -68,6 +68,16 @@ export interface TxnOutcome {
 export type WriteOutcome = PutOutcome | DeleteRangeOutcome | TxnOutcome;
 export type OpOutcome = RangeOutcome | WriteOutcome;
 
+export interface IncrementOutcome {
+  readonly kind: "increment";
+  readonly revision: Revision;
+  /** False if the result would have exceeded `max`. The value is then the unchanged one. */
+  readonly succeeded: boolean;
+  readonly value: bigint;
+  /** The lease, if the increment has created its key with a TTL. */
+  readonly grant: LeaseGrantResult | undefined;
+}
+
 export interface LeaseGrantResult {
   readonly kind: "leaseGrant";
   readonly revision: Revision;
@@ -119,6 +129,7 @@ export type Outcome =
   | PutOutcome
   | DeleteRangeOutcome
   | TxnOutcome
+  | IncrementOutcome
   | LeaseGrantResult
   | LeaseRevokeResult
   | LeaseCommandResult

@@ -70,6 +70,8 @@ export class PermissionGate implements Gate {
         return this.#access.deleteRange(command.request);
       case "txn":
         return this.#access.txn(command.request);
+      case "increment":
+        return this.#access.increment(command.request);
       case "compact":
         return this.#access.root();
       case "leaseGrant":

@@ -1,5 +1,6 @@
 // Texts for logging commands that took long to apply.
 import type { Clock } from "../../base/ports.ts";
+import { decodeIncrementRequest } from "../../protocol/proto/counterCodec.ts";
 import {
   decodeCompactionRequest,
   decodeDeleteRangeRequest,
@@ -18,6 +19,7 @@ import {
   changingTxnText,
   compactionText,
   deleteRangeText,
+  incrementText,
   leaseGrantText,
   leaseRevokeText,
   putText,
@@ -51,6 +53,8 @@ export function formatSlowRequest({ kind, body }: SlowCommand): string {
       return formatDecoded(decodeDeleteRangeRequest(body), deleteRangeText);
     case CommandKind.txn:
       return formatDecoded(decodeTxnRequest(body), changingTxnText);
+    case CommandKind.increment:
+      return formatDecoded(decodeIncrementRequest(body), incrementText);
     case CommandKind.compact:
       return formatDecoded(decodeCompactionRequest(body), compactionText);
     case CommandKind.leaseGrant:

@@ -119,6 +119,12 @@ export class Access {
     return this.write(span) ?? this.writeLease(lease) ?? (prevKv ? this.read(span) : undefined);
   }
 
+  /** The response reveals the value, so it needs both permissions. */
+  increment({ key }: { readonly key: Uint8Array }): EtcdError | undefined {
+    const span = { key, rangeEnd: emptyBytes };
+    return this.write(span) ?? this.read(span);
+  }
+
   deleteRange(request: DeleteRangeRequest): EtcdError | undefined {
     return this.write(request) ?? (request.prevKv ? this.read(request) : undefined);
   }

@@ -2,6 +2,7 @@
 
 import { agreementMutants } from "./agreement.ts";
 import { backgroundMutants } from "./background.ts";
+import { counterMutants } from "./counters.ts";
 import { failoverMutants } from "./failover.ts";
 import { historyIdMutants } from "./historyId.ts";
 import { lockMutants } from "./locks.ts";
@@ -28,6 +29,7 @@ export const allMutants: readonly Mutant[] = [
   ...memberMutants,
   ...writeOrderMutants,
   ...lockMutants,
+  ...counterMutants,
   ...storeMutants,
   ...recoveryMutants,
   ...watchMutants,

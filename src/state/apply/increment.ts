@@ -1,0 +1,66 @@
+// Adds to the number in a key. To the rest of the state, the result is an ordinary put.
+
+import { type LeaseId, noLease } from "../../base/brand.ts";
+import { fromLatin1, toLatin1 } from "../../base/bytes.ts";
+import { errCounterOverflow, errCounterUnsafe, errNotCounter } from "../../base/errors.ts";
+import { int64TextLengthMax, isInt64, parseCanonicalInt64 } from "../../base/text/int64Text.ts";
+import type { IncrementRequest } from "../../protocol/proto/counterCodec.ts";
+import { rowLease, rowValue, toKeyValueSpans } from "../../protocol/proto/row.ts";
+import { plainPutRejection } from "../config/quotaChecks.ts";
+import type { Store } from "../mvcc/store.ts";
+import { grant, grantRejection, type LeaseState } from "./leases.ts";
+import type { IncrementOutcome, RejectedResult } from "./outcome.ts";
+
+interface Counter {
+  readonly value: bigint;
+  readonly lease: LeaseId;
+}
+
+const missingCounter: Counter = { value: 0n, lease: noLease };
+
+/** An increment that is rejected, or that exceeds its `max`, has changed nothing. */
+export function increment(
+  state: LeaseState,
+  request: IncrementRequest,
+): IncrementOutcome | RejectedResult {
+  const { store } = state;
+  const { key, by, max, ttlSec } = request;
+  const before = readCounter(store, key);
+  if (before === undefined) return { kind: "rejected", error: errNotCounter };
+
+  const value = before.value + by;
+  if (max !== undefined && value > max) {
+    const { revision } = store;
+    return { kind: "increment", revision, succeeded: false, value: before.value, grant: undefined };
+  }
+  if (!isInt64(value)) return { kind: "rejected", error: errCounterOverflow };
+  if (request.isSafeInteger && !Number.isSafeInteger(Number(value))) {
+    return { kind: "rejected", error: errCounterUnsafe };
+  }
+
+  const pair = toKeyValueSpans(key, fromLatin1(`${value}`));
+  const needsLease = before === missingCounter && ttlSec > 0;
+  const newLease = needsLease ? { id: request.lease, ttlSec } : undefined;
+  const error =
+    (store.quotas.isEmpty ? undefined : plainPutRejection(store, pair)) ??
+    (newLease && grantRejection(state, newLease));
+  if (error !== undefined) return { kind: "rejected", error };
+
+  const granted = newLease && grant(state, newLease);
+  store.write.begin();
+  store.write.put(pair, granted?.id ?? before.lease);
+  const revision = store.write.end();
+  return { kind: "increment", revision, succeeded: true, value, grant: granted };
+}
+
+/** @returns undefined if the key has another kind of value. */
+function readCounter(store: Store, key: Uint8Array): Counter | undefined {
+  const version = store.read.version(key);
+  if (version === undefined) return missingCounter;
+  // Otherwise, each small request for a key with a large value would copy that value.
+  if (store.read.valueBytes(key) > int64TextLengthMax) return undefined;
+
+  const row = store.read.rowOf(version);
+  const value = parseCanonicalInt64(toLatin1(rowValue(row)));
+  return value === undefined ? undefined : { value, lease: rowLease(row) };
+}
