@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { Duplex } from "node:stream";
 import { setImmediate } from "node:timers/promises";
+import { asBuffer, copyBytes } from "../../src/base/bytes.ts";
 import { unlimitedMemory } from "../../src/base/memory/memoryBudget.ts";
 import {
   connectionPreface,
@@ -22,6 +23,7 @@ import { GrpcServer } from "../../src/server/grpc/server.ts";
 import { usualFields } from "../../src/server/grpc/status.ts";
 import { ManualTimers } from "../protocol/http2/manualTimers.ts";
 import { frameBytes, grpcHeaders, grpcMessage, setting, u32 } from "../protocol/http2/rawPeer.ts";
+import { BufferPools } from "../support/bufferPools.ts";
 import { encodeMessage } from "../support/messages.ts";
 import { LocalServer } from "./localServer.ts";
 
@@ -48,6 +50,9 @@ export interface Call {
 
 const receiveWindowBytes = 1 << 30;
 
+/** The bytes that a socket receives are never in Node's pool of buffers. */
+const asReceived = (bytes: Uint8Array): Buffer => asBuffer(copyBytes(bytes));
+
 /** Sends as much as flow control allows. */
 export class LockstepClient {
   /** In the order in which their responses began. */
@@ -61,7 +66,7 @@ export class LockstepClient {
     writev: (chunks, done) => {
       if (this.isStalled) return;
       this.writeCount++;
-      for (const { chunk } of chunks) this.#reader.push(chunk, 0, this);
+      for (const { chunk } of chunks) this.#reader.push(asReceived(chunk), 0, this);
       done();
     },
   });
@@ -142,6 +147,8 @@ export class LockstepNetwork {
   readonly memory: ClientMemory;
   /** The most that any account of the clients has used, as a part of its limit. */
   peakShare = 0;
+  /** The member is busy: each round trip fills a pool of buffers. */
+  readonly pools = new BufferPools();
   readonly #timers = new ManualTimers();
   readonly #http2: Http2Server;
   readonly #clients: LockstepClient[] = [];
@@ -183,12 +190,13 @@ export class LockstepNetwork {
    */
   async roundTrip(): Promise<void> {
     for (const client of this.#clients) {
-      for (const frame of client.takeOutput()) client.socket.push(frame);
+      for (const frame of client.takeOutput()) client.socket.push(asReceived(frame));
     }
     do {
       this.server.cluster.settle();
       await setImmediate();
     } while (this.#needsFlush);
+    this.pools.fill();
   }
 
   /** Requires that the calls succeed. @returns the number of round trips. */

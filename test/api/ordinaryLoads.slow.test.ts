@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { Prng } from "../../src/base/prng.ts";
 import { scaled } from "../support/scale.ts";
 import {
+  type Call,
   type LockstepClient,
   LockstepNetwork,
   type Request,
@@ -128,7 +129,14 @@ const loads: Readonly<Record<string, Load>> = {
     connectionCount,
   ) => {
     const others = await network.connect(connectionCount);
-    const watchers = others.slice(-500).flatMap((client) => times(10, () => client.start(watch)));
+    const watchers: Call[] = [];
+    for (const group of times(50, (i) => others.slice(-500).slice(10 * i, 10 * (i + 1)))) {
+      watchers.push(...group.flatMap((client) => times(10, () => client.start(watch))));
+      await network.roundTrip();
+    }
+    const poolCount = await network.pools.countKept();
+    assert.ok(poolCount < 10, `${poolCount} pools of buffers are kept, which no account counts`);
+
     for (let i = 0; i < 200; i += 20) {
       await send(network, others.slice(i, i + 20), [upload(100_000)]);
     }

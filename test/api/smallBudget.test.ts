@@ -7,6 +7,7 @@ import { computeMemoryLimits } from "../../src/base/memory/memoryLimits.ts";
 import { Writer } from "../../src/protocol/proto/writer.ts";
 import { Applier } from "../../src/state/apply/applier.ts";
 import { LocalServer, message } from "./localServer.ts";
+import { type Call, LockstepNetwork, requestOf } from "./lockstepNetwork.ts";
 
 const memory = { ...unlimitedMemory, bytes: 256 << 20 };
 const limits = computeMemoryLimits(memory);
@@ -104,4 +105,25 @@ test("a queued write stays intact if the write that it displaces proposes a clea
 
   assert.ok(heavy.some(({ result }) => /too many requests/.test(`${result}`)));
   assert.equal(light.result, "ok");
+});
+
+test("streams that are opened at a busy member keep no more buffers than the budget counts", async () => {
+  const network = new LockstepNetwork(memory.bytes);
+  const clients = await network.connect(20);
+  const watch = requestOf("Watch/Watch", { create_request: { key: Buffer.from("quiet") } });
+
+  const streams: Call[] = [];
+  for (const client of clients) {
+    for (let i = 0; i < 15; i++) {
+      streams.push(client.start(watch));
+      await network.roundTrip();
+    }
+  }
+
+  const keptBytes = Buffer.poolSize * (await network.pools.countKept());
+  const countedBytes = network.memory.openCalls.used;
+  assert.ok(keptBytes <= countedBytes, `${keptBytes} bytes are kept, ${countedBytes} counted`);
+  assert.ok(
+    streams.every(({ status, receivedBytes }) => status === undefined && receivedBytes > 0),
+  );
 });

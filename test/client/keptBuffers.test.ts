@@ -2,18 +2,13 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
-import { setImmediate as nextTurn } from "node:timers/promises";
-import { setFlagsFromString } from "node:v8";
-import { runInNewContext } from "node:vm";
 import { Client } from "../../src/client/client.ts";
 import { dialGrpc } from "../../src/client/connection/grpcTransport.ts";
 import { dialNode } from "../../src/client/connection/nodeSocket.ts";
 import { SocketChannel } from "../../src/client/connection/socketChannel.ts";
 import type { Dial } from "../../src/client/connection/transport.ts";
 import { Cluster } from "../../src/quorlet.ts";
-
-setFlagsFromString("--expose-gc");
-const collectGarbage: () => void = runInNewContext("gc");
+import { BufferPools } from "../support/bufferPools.ts";
 
 const connectWith = (cluster: Cluster, dial: Dial): Client =>
   new Client(new SocketChannel([`http://${cluster.endpoints[0]}`], dial));
@@ -67,28 +62,20 @@ const kinds: Readonly<Record<string, (client: Client, name: string) => unknown>>
   },
 };
 
-/** Fills the current pool, as a busy program does all the time. */
-function startPool(): WeakRef<ArrayBufferLike> {
-  const allocate = (): ArrayBufferLike => Buffer.allocUnsafe(1_000).buffer;
-  const former = allocate();
-  let pool = allocate();
-  while (pool === former) pool = allocate();
-  return new WeakRef(pool);
-}
-
 async function countKeptPools(create: (index: number) => unknown): Promise<number> {
-  const pools: WeakRef<ArrayBufferLike>[] = [];
+  // The present pool has buffers of earlier work, so it must not be counted.
+  new BufferPools().fill();
+
+  const pools = new BufferPools();
   const kept: unknown[] = [];
   for (let index = 0; index < countPerKind; index++) {
-    pools.push(startPool());
     kept.push(await create(index));
+    pools.fill();
   }
 
-  startPool();
-  await nextTurn();
-  collectGarbage();
+  const keptCount = await pools.countKept();
   assert.equal(kept.length, countPerKind);
-  return pools.filter((pool) => pool.deref() !== undefined).length;
+  return keptCount;
 }
 
 for (const [transport, connect] of Object.entries(transports)) {

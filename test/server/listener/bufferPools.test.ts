@@ -4,26 +4,14 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect } from "node:net";
 import { test } from "node:test";
-import { setImmediate } from "node:timers/promises";
-import { setFlagsFromString } from "node:v8";
-import { runInNewContext } from "node:vm";
 import { joinBytes } from "../../../src/base/bytes.ts";
 import { connectionPreface, Flag, FrameType, Setting } from "../../../src/protocol/http2/frames.ts";
 import { Listener } from "../../../src/server/listener/listener.ts";
 import { LocalServer, message } from "../../api/localServer.ts";
 import { frameBytes, grpcHeaders, grpcMessage, setting } from "../../protocol/http2/rawPeer.ts";
-
-setFlagsFromString("--expose-gc");
-const collectGarbage: () => void = runInNewContext("gc");
+import { BufferPools } from "../../support/bufferPools.ts";
 
 const clientCount = 40;
-
-/** Fills the present pool, as the requests of other clients would, and returns it. */
-function fillPool(): WeakRef<ArrayBufferLike> {
-  const pool = Buffer.allocUnsafe(1).buffer;
-  while (Buffer.allocUnsafe(1_024).buffer === pool);
-  return new WeakRef(pool);
-}
 
 function callFrames(id: number, path: string, request: Uint8Array, flags = 0): Uint8Array {
   return joinBytes([
@@ -56,21 +44,18 @@ for (const [name, settings] of [
       callFrames(9, "/v3lockpb.Lock/Lock", message("lock"), Flag.endStream),
     ]);
 
-    const pools: WeakRef<ArrayBufferLike>[] = [];
+    const pools = new BufferPools();
     for (let client = 0; client < clientCount; client++) {
       const socket = connect(port, "127.0.0.1");
       t.after(() => socket.destroy());
       socket.write(bytes);
       await once(socket, "data");
       await server.settle(2);
-      pools.push(fillPool());
+      pools.fill();
     }
     assert.equal(member.internals.applier.store.liveKeyCount, 2 * clientCount);
 
-    // A WeakRef keeps its target until the end of the turn.
-    await setImmediate();
-    collectGarbage();
-    const keptCount = pools.filter((pool) => pool.deref() !== undefined).length;
+    const keptCount = await pools.countKept();
     assert.ok(keptCount < clientCount / 4, `${keptCount} pools are kept`);
   });
 }
