@@ -3,6 +3,7 @@
 import { unreachable } from "../../src/base/assert.ts";
 import { type LeaseId, noLease } from "../../src/base/brand.ts";
 import { emptyBytes } from "../../src/base/bytes.ts";
+import { encodeIncrementRequest, incrementPath } from "../../src/protocol/proto/counterCodec.ts";
 import { decodeRangeResponse } from "../../src/protocol/proto/decodeResponses.ts";
 import { findMethod } from "../../src/protocol/proto/descriptors.ts";
 import { encodeRangeRequest } from "../../src/protocol/proto/encodeRequests.ts";
@@ -28,6 +29,7 @@ export const paths = {
   put: "/etcdserverpb.KV/Put",
   delete: "/etcdserverpb.KV/DeleteRange",
   txn: "/etcdserverpb.KV/Txn",
+  increment: incrementPath,
   compact: "/etcdserverpb.KV/Compact",
   watch: "/etcdserverpb.Watch/Watch",
   grant: "/etcdserverpb.Lease/LeaseGrant",
@@ -52,6 +54,17 @@ export function putRequest(
 ): PutRequest {
   return { key, value, lease, prevKv: false, ignoreValue: false, ignoreLease: false };
 }
+
+/** Adds 1 to a key. */
+export const encodeIncrement = (key: Uint8Array): Uint8Array =>
+  encodeIncrementRequest(writer, {
+    key,
+    by: 1n,
+    max: undefined,
+    ttlSec: 0,
+    isSafeInteger: false,
+    lease: noLease,
+  });
 
 export function rangeRequest(fields: Partial<RangeRequest>): RangeRequest {
   return {

@@ -7,6 +7,8 @@ import {
   plus,
   putFootprint,
 } from "../../src/admin/check/footprint.ts";
+import { int64TextLengthMax } from "../../src/base/text/int64Text.ts";
+import { decodeIncrementRequest } from "../../src/protocol/proto/counterCodec.ts";
 import {
   decodeDeleteRangeRequest,
   decodePutRequest,
@@ -45,6 +47,10 @@ export function chargeRequest(
         meter,
         success.filter((op) => op.kind === "put").map((op) => op.request),
       );
+    }
+    case paths.increment: {
+      const { key } = wellFormed(decodeIncrementRequest(message));
+      return chargePuts(meter, [{ key, value: new Uint8Array(int64TextLengthMax) }]);
     }
     case paths.lock: {
       const request = Message.decode("v3lockpb.LockRequest", message);

@@ -14,7 +14,7 @@ import {
   encodeLeaseIdRequest,
 } from "../../src/protocol/proto/leaseCodec.ts";
 import { BatchBuilder, CommandKind } from "../../src/state/apply/command.ts";
-import { writer } from "../load/requests.ts";
+import { encodeIncrement, writer } from "../load/requests.ts";
 import { newScope, reserveLeases } from "../load/scope.ts";
 import { KeySet } from "../workloads/keySet.ts";
 import { encodeSwap, leaseReuse } from "../workloads/operations.ts";
@@ -74,6 +74,9 @@ export class WorkloadEntries implements Entries {
       this.#put(set, set.count);
     } else if (type === "compare-and-swap") {
       this.#swap(set, set.pick());
+    } else if (type === "increment") {
+      this.#builder.add(CommandKind.increment, encodeIncrement(set.counterKey(set.pick())));
+      this.revision++;
     } else if (type === "create") {
       this.#create(set, ttlMs !== undefined);
     } else if (type === "delete") {

@@ -4,6 +4,7 @@ import { randomBytes } from "node:crypto";
 import type { LeaseId } from "../../src/base/brand.ts";
 import { asBuffer, equalBytes } from "../../src/base/bytes.ts";
 import type { Prng } from "../../src/base/prng.ts";
+import { decodeIncrementResponse } from "../../src/protocol/proto/counterCodec.ts";
 import {
   decodeDeleteRangeResponse,
   decodePutResponse,
@@ -17,6 +18,7 @@ import type { Caller } from "../load/caller.ts";
 import type { LoadTask } from "../load/loadTask.ts";
 import {
   callOnce,
+  encodeIncrement,
   inParallel,
   keysUnder,
   paths,
@@ -65,6 +67,8 @@ export class KeySet {
   readonly #value: Buffer;
   /** The revision of the last acknowledged write to each permanent key. */
   readonly #revisions: number[];
+  /** The highest acknowledged value of each counter. */
+  readonly #counters = new Map<number, bigint>();
   /** Later inserts use these keys, because reads select only keys below the first gap. */
   readonly #failedInserts: number[] = [];
   #nextPermanentKey: number;
@@ -154,6 +158,11 @@ export class KeySet {
     return Buffer.from(this.directory + `${n}`.padStart(keyDigits, "0"));
   }
 
+  /** A counter is outside the set's directory, so that reads and watchers do not see it. */
+  counterKey(n: number): Buffer {
+    return Buffer.from(`${this.directory.slice(0, -1)}-counters/${n}`);
+  }
+
   revisionOf(n: number): number {
     return this.#revisions[n] ?? 0;
   }
@@ -172,6 +181,17 @@ export class KeySet {
     const revision = await this.#write(caller, n, lease);
     verify(revision > before, "a write did not advance the revision");
     this.acknowledge(n, revision, sentMs);
+  }
+
+  async increment(caller: Caller, n: number): Promise<void> {
+    const before = this.#counters.get(n) ?? 0n;
+    const reply = await callOnce(caller, paths.increment, encodeIncrement(this.counterKey(n)));
+    const { header, value } = wellFormed(decodeIncrementResponse(reply));
+
+    const highest = this.#counters.get(n) ?? 0n;
+    verify(value > before && value !== highest, "an increment was lost");
+    if (value > highest) this.#counters.set(n, value);
+    this.revision = Math.max(this.revision, header.revision);
   }
 
   async delete(caller: Caller, n: number): Promise<void> {

@@ -115,6 +115,10 @@ export const operations: Readonly<Record<OperationType, (context: Context) => Op
     };
   },
 
+  increment({ set }) {
+    return ({ caller }) => set.increment(caller, set.pick());
+  },
+
   create({ set, scope, spec: { ttlMs } }) {
     const leaseFor = ttlMs === undefined ? undefined : sharedLeases(scope, ttlMs);
     return async ({ caller }) => {

@@ -19,6 +19,7 @@ export const operationFields = {
   put: [],
   "read-modify-write": [],
   "compare-and-swap": [],
+  increment: [],
   insert: [],
   create: ["ttl"],
   delete: [],
