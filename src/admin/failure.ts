@@ -9,6 +9,8 @@ export const ExitCode = {
   badFeature: 4,
   interrupted: 5,
   io: 6,
+  /** etcdctl lacks this code, which only `increment` uses. */
+  maxExceeded: 7,
   badArguments: 128,
 } as const;
 export type ExitCode = (typeof ExitCode)[keyof typeof ExitCode];

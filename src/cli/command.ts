@@ -56,6 +56,8 @@ export interface Call<Table extends FlagTable = FlagTable> {
 export interface ClientRow extends CommandDescription {
   /** Index of the first argument that may contain any bytes. By default, all must be UTF-8. */
   readonly firstBinaryArgument?: number;
+  /** Whether an argument such as -5 is a number, and not a flag. */
+  readonly takesNegativeNumbers?: boolean;
   load(): Promise<Command>;
 }
 

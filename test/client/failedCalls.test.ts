@@ -68,6 +68,7 @@ test("every method reports a rejected request as a CallError", async () => {
     "client.delete": () => client.delete("key"),
     "client.create": () => client.create("key", "value"),
     "client.update": () => client.update("key", "value", { revision: 1 }),
+    "client.increment": () => client.increment("counter"),
     "client.pages": () => drain(client.pages({ all: true })),
     "client.scan": () => drain(client.scan({ all: true })),
     "client.follow": () => drain(client.follow({ all: true }, { from: 1 })),

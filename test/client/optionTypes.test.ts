@@ -42,6 +42,7 @@ const checked = {
   FollowOptions: acceptsUndefined<api.FollowOptions>(),
   HelperOptions: acceptsUndefined<api.HelperOptions>(),
   HistoryOptions: acceptsUndefined<api.HistoryOptions>(),
+  IncrementOptions: acceptsUndefined<api.IncrementOptions>(),
   LeadOptions: acceptsUndefined<api.LeadOptions>(),
   LeaseOptions: acceptsUndefined<api.LeaseOptions>(),
   LockOptions: acceptsUndefined<api.LockOptions>(),

@@ -35,6 +35,7 @@ async function subjectsOf(client: Client, tx: Transaction): Promise<readonly Sub
         put: ["k", "v"],
         create: ["k", "v"],
         update: ["k", "v"],
+        increment: ["k", 1],
         delete: [range],
         revert: [range],
         compact: [1],

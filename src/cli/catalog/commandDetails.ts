@@ -151,6 +151,9 @@ export const commandDetails: Readonly<Record<string, readonly Detail[]>> = {
   join: [
     "The flags for the name, addresses and certificates work as in init. If two hosts join with the same name at the same time, one of them leaves again and fails.",
   ],
+  increment: [
+    "The amount is 1 unless it is given, and may be negative. A missing key counts as 0. If the result would exceed --max, nothing is written, and the exit status is 7. The output formats json and fields are supported. etcd lacks this command's method.",
+  ],
   lock: [
     "If the lock is lost while the command runs, the command receives SIGTERM, and except on Windows so do the processes that it has started. lock waits for the command, and then exits with 1. Otherwise, it exits with the command's code.",
     "quorlet lock passes SIGTERM, SIGINT and SIGHUP on to the command, once each, unless the sender has signalled the command too. It then holds the lock until all processes of the command have ended, except daemons in their own session. Those that the command leaves running without a signal receive SIGTERM: at once if the signal has killed it, and otherwise after 5 s. Under the name etcdctl, no signal is passed on. After SIGKILL, the lock expires while the command continues.",

@@ -281,6 +281,15 @@ export const commands: CommandTable<ClientRow> = {
     topic: "Keys",
     load: async () => (await transfer()).importKeys,
   },
+  increment: {
+    usage: "<key> [by]",
+    summary: "Add to the number in a key, and print the result",
+    example: "increment rate/ann --max 100 --ttl 1m",
+    topic: "Keys",
+    firstBinaryArgument: 0,
+    takesNegativeNumbers: true,
+    load: async () => (await import("../commands/keys/increment.ts")).increment,
+  },
   "lease grant": {
     usage: "<ttl>",
     summary: "Create a lease with a TTL in seconds",

@@ -38,7 +38,11 @@ export interface ParsedLine {
 }
 
 /** @throws {UsageError} with etcdctl's messages. */
-export function parseLine(args: readonly string[], table: FlagTable): ParsedLine {
+export function parseLine(
+  args: readonly string[],
+  table: FlagTable,
+  { takesNegativeNumbers = false } = {},
+): ParsedLine {
   const given = new Map<string, string>();
   const repeated = new Set<string>();
   const reading = { given, repeated, table };
@@ -50,6 +54,7 @@ export function parseLine(args: readonly string[], table: FlagTable): ParsedLine
       return { given, repeated, words: [...words, ...remaining], afterDashes: remaining };
     }
     if (arg.startsWith("--")) readLong(arg, remaining, reading);
+    else if (takesNegativeNumbers && /^-\d/.test(arg)) words.push(arg);
     else if (arg.startsWith("-") && arg !== "-") readShorts(arg, remaining, reading);
     else words.push(arg);
   }

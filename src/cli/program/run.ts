@@ -69,7 +69,7 @@ export async function run(
   if (failureLine !== undefined) io.beforeKill?.(markFailure);
 
   try {
-    const line = parseLine(found.args, { ...globalFlags, ...helpFlag, ...flags });
+    const line = parseLine(found.args, { ...globalFlags, ...helpFlag, ...flags }, found.row);
     namesEndpoints = line.given.has("endpoints");
     if (line.given.get("help") === "true") {
       const { commandHelp } = await import("../catalog/help.ts");

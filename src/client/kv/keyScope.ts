@@ -59,7 +59,7 @@ export class KeyScope {
     return { ...request, key: this.key(key), rangeEnd: rangeEnd.length === 0 ? rangeEnd : end };
   }
 
-  put(request: PutRequest): PutRequest {
+  put<T extends Pick<PutRequest, "key">>(request: T): T {
     if (this.isWhole || request.key.length === 0) return request;
     return { ...request, key: this.key(request.key) };
   }

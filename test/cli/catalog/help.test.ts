@@ -93,7 +93,7 @@ test("the help fits on one screen and lists every command", () => {
   assert.ok(help.split("\n").length <= 24);
   assert.doesNotMatch(help, /^.{81}/m);
 
-  const listed = help.match(/(?<=^ {2}|^ {2}[A-Z]\w+ +|^ {2}[A-Z].*, )[a-z-]+/gm);
+  const listed = help.match(/(?<=^ +|^ {2}[A-Z]\w+ +|^ {2}[A-Z ].*, )[a-z-]+/gm);
   const names = Object.keys(buildCommandTree("quorlet"));
   const words = new Set(names.map((name) => name.split(" ")[0]));
   assert.deepEqual(new Set(listed), words);

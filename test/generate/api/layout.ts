@@ -43,7 +43,7 @@ required. Without a stated default, it is then false or has no effect.
       "Reading",
       "Client.get Client.getAll Client.scan Client.pages KeyValue Header Bytes KeyRange",
     ),
-    chapter("Writing", "Client.put Client.create Client.update Client.delete"),
+    chapter("Writing", "Client.put Client.create Client.update Client.increment Client.delete"),
     chapter(
       "Transactions",
       `Client.transaction Transaction Client.modify Client.txn Txn TxnOpResult compare Comparison
@@ -184,6 +184,7 @@ export const resultSections: Readonly<Record<string, string>> = {
 
 /** Plain forms of the signatures whose types exist to guide the compiler's inference. */
 export const plainSignatures: Readonly<Record<string, readonly string[]>> = {
+  "client.increment": ["(key: Bytes, by?: number, options?): Promise<number | undefined>"],
   "client.modify": [
     "(key: Bytes, change: (value: T | undefined) => T | undefined | Promise<T | undefined>, options?): Promise<T | undefined>",
   ],

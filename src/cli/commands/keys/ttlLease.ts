@@ -1,4 +1,4 @@
-// Grants the lease for `put --ttl`.
+// Parses `--ttl`, and grants the lease for `put --ttl`.
 
 import type { ClusterConnection } from "../../../admin/connection/clusterConnection.ts";
 import { badArguments } from "../../../admin/failure.ts";
@@ -13,11 +13,8 @@ import {
 } from "../../../protocol/proto/leaseCodec.ts";
 import { Writer } from "../../../protocol/proto/writer.ts";
 
-export async function withTtlLease(
-  cluster: ClusterConnection,
-  request: PutRequest,
-  ttl: string,
-): Promise<PutRequest> {
+/** @returns whole seconds. */
+export function parseTtlFlag(ttl: string): number {
   const duration = /^\d+$/.test(ttl) ? `${ttl}s` : ttl;
   const ttlSec = Math.ceil((parseDuration(duration) ?? 0) / 1_000);
   if (!(Number.isSafeInteger(ttlSec) && ttlSec > 0)) {
@@ -25,6 +22,15 @@ export async function withTtlLease(
       `--ttl must be a positive number of seconds or a duration such as 5m, got ${quoted(ttl)}`,
     );
   }
+  return ttlSec;
+}
+
+export async function withTtlLease(
+  cluster: ClusterConnection,
+  request: PutRequest,
+  ttl: string,
+): Promise<PutRequest> {
+  const ttlSec = parseTtlFlag(ttl);
   if (request.lease !== 0n || request.ignoreLease) {
     throw badArguments("--ttl cannot be used with --lease or --ignore-lease");
   }

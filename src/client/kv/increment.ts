@@ -1,0 +1,62 @@
+// The options and the request of an increment, and its error from a server without the method.
+import { noLease } from "../../base/brand.ts";
+import { StatusCode } from "../../base/errors.ts";
+import { features } from "../../base/features.ts";
+import type { IncrementRequest } from "../../protocol/proto/counterCodec.ts";
+import { CallError, isUnimplemented } from "../callError.ts";
+import type { CallOptions } from "../connection/channel.ts";
+import type { Duration } from "../duration.ts";
+import { requiredInteger } from "../numbers.ts";
+import type { OptionsOf } from "../unknownOptions.ts";
+import { type Bytes, toBytes } from "./requests.ts";
+import { checkTtl } from "./ttl.ts";
+
+export interface IncrementOptions extends Pick<CallOptions, "timeoutMs" | "signal" | "retryForMs"> {
+  /**
+   * The seconds until the key expires, if this call creates it. A key that exists keeps its lease,
+   * or stays without one. Default: no expiry.
+   */
+  readonly ttl?: number | Duration | undefined;
+  /** The highest result that is written, also if `by` is negative. Default: no limit. */
+  readonly max?: number | undefined;
+}
+
+/** `repeatable` is missing, since a repeated increment would be added twice. */
+export const incrementOptions: OptionsOf<IncrementOptions> = {
+  ttl: true,
+  max: true,
+  timeoutMs: true,
+  signal: true,
+  retryForMs: true,
+};
+
+export function incrementRequest(
+  key: Bytes,
+  by: number,
+  { ttl, max = Number.POSITIVE_INFINITY }: IncrementOptions,
+): IncrementRequest {
+  return {
+    key: toBytes(key),
+    by: BigInt(requiredInteger("by", by)),
+    max: max === Number.POSITIVE_INFINITY ? undefined : BigInt(requiredInteger("max", max)),
+    ttlSec: ttl === undefined ? 0 : checkTtl({ ttl }),
+    isSafeInteger: true,
+    lease: noLease,
+  };
+}
+
+/** Replaces the error "unknown service". Other errors pass through. */
+export function explainMissingIncrement(error: unknown): unknown {
+  if (!isUnimplemented(error)) return error;
+
+  const { release } = features.increment;
+  return new CallError(
+    StatusCode.unimplemented,
+    `increment requires Quorlet ${release} or later on all members, but the server is etcd or an earlier release, or a proxy does not forward the method`,
+    {
+      reason: "refused",
+      operation: error instanceof CallError ? error.operation : "",
+      cause: error,
+    },
+  );
+}
