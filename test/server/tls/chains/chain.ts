@@ -47,7 +47,6 @@ const keys = {
   root: newKey(),
   other: newKey(),
   p384: newKey("P-384"),
-  // Node.js 26.3 crashes on a verified chain with a curve that has no NIST name, such as secp256k1.
   k283: newKey("K-283"),
   rsa: generateKeyPairSync("rsa", { modulusLength: 2048 }),
   ed25519: generateKeyPairSync("ed25519"),
