@@ -1,7 +1,9 @@
 // Compiles the optional package node-lmdb. npm runs this file after it has changed node_modules.
 //
 // The package's own install script fails, because one line calls a method that V8 14 has replaced.
-// `allowScripts` therefore denies that script, and this one corrects the line first.
+// `allowScripts` therefore denies that script, and this one corrects the line first. An npm that
+// ignores `allowScripts` runs the failing script, and then omits the package, because
+// node-lmdb/package.json in this folder makes it optional.
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 

@@ -4,7 +4,7 @@ import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
-import { build } from "esbuild";
+import { build, transform } from "esbuild";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { Cluster } from "../../../src/quorlet.ts";
 import { projectRoot } from "../../support/paths.ts";
@@ -34,6 +34,25 @@ test("a bundled client works, and a bundled cluster names the package to mark ex
       /--external:quorlet/,
     );
   }
+});
+
+test("the library has no `using` declarations, which some bundlers cannot parse", async () => {
+  const contents = `
+    export * as library from "quorlet";
+    export * as testing from "quorlet/testing";
+    export const commonJs = require("./.build/bundle/library.cjs");`;
+  const { outputFiles } = await build({
+    stdin: { contents, resolveDir: projectRoot },
+    bundle: true,
+    platform: "node",
+    format: "esm",
+    write: false,
+  });
+  const { text } = outputFiles[0] ?? assert.fail("no output");
+
+  const unchanged = await transform(text);
+  const withoutUsing = await transform(text, { supported: { using: false } });
+  assert.ok(unchanged.code === withoutUsing.code, "esbuild has rewritten a declaration");
 });
 
 test("quorlet/client contains no server or native code", async () => {

@@ -14,3 +14,8 @@ test("packages whose undocumented parts are used are required in the tested vers
   assert.equal(dependencies.ws, packages["node_modules/ws"].version);
   assert.equal(optionalDependencies.lmdb, packages["node_modules/lmdb"].version);
 });
+
+test("only a checkout installs node-lmdb, and it may fail to compile there", () => {
+  const { dev, optional } = readJson("package-lock.json").packages["node_modules/node-lmdb"];
+  assert.deepEqual({ dev, optional }, { dev: true, optional: true });
+});
