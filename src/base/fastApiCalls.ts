@@ -1,6 +1,5 @@
 // Avoids a defect of Node that aborts the process (nodejs/node issue 66870).
-// The V8 check that aborts is still present in Node 26.15, so the flag has no upper version limit.
-// It has no measurable cost.
+// The flag has no measurable cost.
 import { setV8Flag } from "./setV8Flag.ts";
 
 const { bun, deno } = process.versions;
@@ -10,7 +9,7 @@ const hasFastApiDefect = !bun && !deno;
 const isDisabledKey = "quorlet:fastApiCallsDisabled";
 
 /**
- * V8 14 aborts if a garbage collection during a fast API call, such as that of `Buffer.byteLength`,
+ * V8 14 aborts if a garbage collection during a fast API call, such as that of `URL.canParse`,
  * invalidates the optimized caller. Call this before a member's code is optimized. V8 has no such
  * setting for one thread: the flag applies to the whole process, so a client must not call it.
  */

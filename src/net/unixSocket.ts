@@ -2,7 +2,7 @@
 import { lstat, rm } from "node:fs/promises";
 import { connect } from "node:net";
 
-/** The size of `sun_path`. Some versions of Node.js silently truncate longer paths. */
+/** The size of `sun_path`. For a longer path, Node reports only EINVAL. */
 const pathBytesMax = process.platform === "linux" ? 108 : 104;
 
 interface UnixUrl {

@@ -71,8 +71,8 @@ export async function syncParent(file: string): Promise<void> {
 }
 
 /**
- * With `recursive`, Node reports a read-only file system as a missing directory. Creating the
- * directories one by one gives the real error.
+ * With `recursive`, Node 26.13 reports a read-only file system as a missing directory. Creating
+ * the directories one by one gives the real error.
  */
 async function mkdirCause(directory: string, error: unknown): Promise<unknown> {
   const parent = dirname(directory);
