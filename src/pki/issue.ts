@@ -8,7 +8,7 @@ import {
   sign,
   X509Certificate,
 } from "node:crypto";
-import { isIPv4, isIPv6 } from "node:net";
+import { isIP } from "node:net";
 import type {
   Extension,
   Name,
@@ -150,10 +150,9 @@ function extensionsFor(
 }
 
 function alternativeName(host: string): { iPAddress: string } | { dNSName: string } {
-  if (isIPv4(host)) return { iPAddress: host };
-  if (!isIPv6(host)) return { dNSName: host.replace(/\.$/, "") };
-  // The URL parser converts a dotted end, as in 64:ff9b::192.0.2.33, which the encoder misreads.
-  return { iPAddress: new URL(`https://[${host.replace(/%.*/, "")}]`).hostname.slice(1, -1) };
+  if (isIP(host) === 0) return { dNSName: host.replace(/\.$/, "") };
+  // Certificates have no zones, as in fe80::1%eth0.
+  return { iPAddress: host.replace(/%.*/, "") };
 }
 
 /** Method 1 of RFC 7093. Stored CA certificates depend on it. */

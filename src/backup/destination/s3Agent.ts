@@ -3,10 +3,9 @@ import { once } from "node:events";
 import http from "node:http";
 import https from "node:https";
 import type { Socket } from "node:net";
-import { checkServerIdentity, type PeerCertificate, TLSSocket } from "node:tls";
+import { TLSSocket } from "node:tls";
 import { HttpProxyAgent } from "http-proxy-agent";
 import { HttpsProxyAgent } from "https-proxy-agent";
-import { hostOf } from "../../net/proxyRules.ts";
 
 export interface AgentOptions {
   readonly proxy: URL | undefined;
@@ -29,9 +28,6 @@ export function createAgent(url: URL, { proxy, ca, handshakeTimeoutMs }: AgentOp
     ca,
     // The agent would guess this from the call stack, and never find its idle connections again.
     secureEndpoint: isSecure,
-    // For an IP address, the agent would check the certificate against the proxy's name.
-    checkServerIdentity: (_: string, certificate: PeerCertificate) =>
-      checkServerIdentity(hostOf(url), certificate),
   });
   return agent;
 }

@@ -95,7 +95,7 @@ for (const scheme of ["http", "https"]) {
     skip,
   }, async () => {
     using certificates = new CertificateFolder();
-    const hosts = "DNS:s3.test,IP:192.0.2.1,IP:127.0.0.1,DNS:localhost";
+    const hosts = "DNS:s3.test,IP:192.0.2.1,IP:2001:db8::1,IP:127.0.0.1,DNS:localhost";
     const port = await listen(createTlsServer(certificates, "s3", hosts));
     const server =
       scheme === "https"
@@ -108,11 +108,11 @@ for (const scheme of ["http", "https"]) {
         variables: { AWS_ENDPOINT_URL: `https://${host}`, https_proxy, AWS_CA_BUNDLE },
       });
 
-    for (const host of ["s3.test", "192.0.2.1:9000"]) {
+    for (const host of ["s3.test", "192.0.2.1:9000", "[2001:db8::1]"]) {
       const destination = await open(host);
       for (const name of ["a", "b"]) assert.ok(await destination.create(name, [Buffer.from("x")]));
     }
-    assert.deepEqual(tunnels, ["s3.test:443", "192.0.2.1:9000"]);
+    assert.deepEqual(tunnels, ["s3.test:443", "192.0.2.1:9000", "[2001:db8::1]:443"]);
 
     await assert.rejects(open("s3.test", ""), { kind: "configuration", message: /AWS_CA_BUNDLE/ });
     await assert.rejects(open("192.0.2.2"), /does not match certificate/);
