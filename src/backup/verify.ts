@@ -143,30 +143,26 @@ class FileCheck {
 
 /** Reads the result as `snapshot restore` does. */
 async function trialRestore(archive: Archive, options: VerifyOptions): Promise<Restored> {
-  const file = await openScratchFile(options.scratchDirectory);
-  try {
-    const restored = await restoreBackup(archive, {}, { ...options, file });
-    const snapshot = new SnapshotFile(file.fd);
-    await snapshot.check((bytes, total) => options.onTransfer("checking the result", bytes, total));
+  await using file = await openScratchFile(options.scratchDirectory);
+  const restored = await restoreBackup(archive, {}, { ...options, file });
+  const snapshot = new SnapshotFile(file.fd);
+  await snapshot.check((bytes, total) => options.onTransfer("checking the result", bytes, total));
 
-    const rows = new EtcdRows(new EtcdDatabase(snapshot), { members: [], bumpRevision: 0 });
-    let count = 0;
-    let bytes = 0;
-    for (const { value } of rows.rows()) {
-      bytes += value.length;
-      count++;
-      if (count % rowsPerTurn !== 0) continue;
+  const rows = new EtcdRows(new EtcdDatabase(snapshot), { members: [], bumpRevision: 0 });
+  let count = 0;
+  let bytes = 0;
+  for (const { value } of rows.rows()) {
+    bytes += value.length;
+    count++;
+    if (count % rowsPerTurn !== 0) continue;
 
-      options.onTransfer("reading the result", bytes, 0);
-      await nextTurn();
-      options.signal?.throwIfAborted();
-    }
-
-    if (rows.revision === restored.revision) return restored;
-    throw new BackupError(
-      `the trial restore has revision ${rows.revision} instead of ${restored.revision}`,
-    );
-  } finally {
-    await file.close();
+    options.onTransfer("reading the result", bytes, 0);
+    await nextTurn();
+    options.signal?.throwIfAborted();
   }
+
+  if (rows.revision === restored.revision) return restored;
+  throw new BackupError(
+    `the trial restore has revision ${rows.revision} instead of ${restored.revision}`,
+  );
 }

@@ -93,10 +93,8 @@ export class ServiceManager {
     this.#stopExtending();
     this.#notify({ STOPPING: 1, STATUS: "stops" });
 
-    let timer: NodeJS.Timeout | undefined;
-    const late = new Promise<void>((resolve) => {
-      timer = setTimeout(resolve, finalMessageMsMax);
-    });
+    const { promise: late, resolve } = Promise.withResolvers<void>();
+    const timer = setTimeout(resolve, finalMessageMsMax);
     await Promise.race([this.#sending, late]);
     clearTimeout(timer);
   }

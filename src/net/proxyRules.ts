@@ -110,7 +110,7 @@ export const withoutLogin = (text: string): string => text.replace(/^(\w+:\/\/)?
 
 function parseProxy(text: string, source: string): URL {
   const full = text.includes("://") ? text : `http://${text}`;
-  const url = /^https?:/i.test(full) && URL.canParse(full) ? new URL(full) : undefined;
+  const url = /^https?:/i.test(full) ? URL.parse(full) : null;
   // With a slash in the password, its first part would be taken for the port.
   if (url && !(url.pathname + url.search + url.hash).includes("@")) return url;
 

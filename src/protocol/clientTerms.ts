@@ -13,10 +13,10 @@ export interface ClientTerms {
   readonly origins: readonly string[];
 }
 
-export const issuedMsOf = ({ validFrom }: X509Certificate): number =>
-  Date.parse(validFrom) + backdateMs;
+export const issuedMsOf = ({ validFromDate }: X509Certificate): number =>
+  validFromDate.getTime() + backdateMs;
 
-export const expiresMsOf = ({ validTo }: X509Certificate): number => Date.parse(validTo);
+export const expiresMsOf = ({ validToDate }: X509Certificate): number => validToDate.getTime();
 
 /** The form in which members list certificates, including those of their CAs. */
 export const fingerprintOf = ({ fingerprint256 }: X509Certificate): string =>

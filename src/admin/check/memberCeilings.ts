@@ -93,7 +93,7 @@ export class MemberCeilings {
       hasPrefixQuota || status === undefined ? scrapeAfter.shortMs : scrapeAfter.ms;
     if (ms - this.#lastScrape.ms >= intervalMs) return true;
 
-    return [...this.ceilings].some(([name, ceiling]) => {
+    return this.ceilings.entries().some(([name, ceiling]) => {
       const { resource } = limits[name];
       const before = this.#lastScrape.spent[resource];
       return spent[resource] - before > Math.max(0, scrapeAfter.share * (ceiling - before));

@@ -89,8 +89,7 @@ export class ClusterConnection {
   /** Invalid addresses map to undefined. */
   readonly #parsed: ReadonlyMap<string, Endpoint | undefined>;
 
-  readonly #firstConnection: Promise<void>;
-  #onConnected = (): void => {};
+  readonly #firstConnection = Promise.withResolvers<void>();
   #sockets: SocketChannel | undefined;
   /** For each endpoint that is being dialled, the error to report if the attempt times out. */
   readonly #steps = new Map<string, ConnectFailure>();
@@ -127,9 +126,6 @@ export class ClusterConnection {
       : new Certificates(settings.tls, settings.reloadTls);
     this.#explicit = explicit;
     this.#parsed = new Map(endpoints.map((text) => [text, parseEndpoint(text, isSecure)]));
-    this.#firstConnection = new Promise((resolve) => {
-      this.#onConnected = resolve;
-    });
   }
 
   get endpoints(): readonly string[] {
@@ -142,7 +138,7 @@ export class ClusterConnection {
   }
 
   get usesTls(): boolean {
-    return [...this.#parsed.values()].some((endpoint) => endpoint?.isSecure);
+    return this.#parsed.values().some((endpoint) => endpoint?.isSecure);
   }
 
   /** Starts to connect on first use. */
@@ -185,7 +181,7 @@ export class ClusterConnection {
 
   #isNamed(url: string): boolean {
     const wanted = endpointKey(parseEndpoint(url, this.#settings.isSecure));
-    return [...this.#named.#parsed.values()].some((one) => endpointKey(one) === wanted);
+    return this.#named.#parsed.values().some((one) => endpointKey(one) === wanted);
   }
 
   #leavesTls(url: string): boolean {
@@ -218,7 +214,7 @@ export class ClusterConnection {
       this.#rejection = error instanceof OtherClusterError ? error : undefined;
       if (!this.#rejection) throw probe.#findFailure(url, { isLate: false }) ?? error;
 
-      this.#onConnected();
+      this.#firstConnection.resolve();
       throw createFailure("identity", "OTHER_CLUSTER", this.#rejection.message);
     } finally {
       this.#probe = undefined;
@@ -236,7 +232,7 @@ export class ClusterConnection {
     const { channel } = this;
     const endMs = performance.now() + timeoutMs;
     try {
-      await within(this.#firstConnection, { timeoutMs }).catch(() => {
+      await within(this.#firstConnection.promise, { timeoutMs }).catch(() => {
         throw this.timeoutError(timeoutMs);
       });
       if (this.#rejection) throw this.#rejection;
@@ -336,7 +332,7 @@ export class ClusterConnection {
 
   close(): void {
     // Release callers that still wait for a connection.
-    this.#onConnected();
+    this.#firstConnection.resolve();
     clearInterval(this.#keepRunning);
     this.#channel?.close();
   }
@@ -383,7 +379,7 @@ export class ClusterConnection {
     };
     const abandonMsMin = silenceMs < idleTimeoutMs ? idleTimeoutMs : 0;
     this.#sockets = new SocketChannel(valid, dial, options, { staggerMs, isPinned, abandonMsMin });
-    this.#sockets.onConnection(this.#onConnected);
+    this.#sockets.onConnection(() => this.#firstConnection.resolve());
     this.#watchProxyLogin(this.#sockets, valid);
     this.#keepRunning = setInterval(() => {}, timerMsMax);
 
@@ -397,7 +393,7 @@ export class ClusterConnection {
     sockets.onError = () => {
       if (!endpoints.every((text) => needsProxyLogin(sockets.errors.get(text)))) return;
       this.#proxyRejection = new EtcdError(StatusCode.unavailable, this.connectionErrors);
-      this.#onConnected();
+      this.#firstConnection.resolve();
     };
     sockets.onConnection(() => {
       sockets.onError = undefined;

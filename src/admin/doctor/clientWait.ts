@@ -32,18 +32,16 @@ export async function unlessWaiting<T>(
   request: Promise<T>,
 ): Promise<T | ClientWait> {
   const reasons = new Map<string, string>();
-  let timer: NodeJS.Timeout | undefined;
-  const allWaiting = new Promise<ClientWait>((resolve, reject) => {
-    const probe = async (url: string): Promise<void> => {
-      const limits = { timeoutMs: inquiry.pageTimeoutMs };
-      const page = await inquiry.connectionTo(url).pageOrFailure(readinessPath, limits);
-      const reason = page instanceof Failure ? undefined : parseClientWait(page.text);
-      if (reason !== undefined) reasons.set(url, reason);
-      if (urls.every((one) => reasons.has(one))) resolve(new ClientWait(reasons));
-    };
-    const delayMs = Math.min(probeAfterMs, inquiry.pageTimeoutMs / 2);
-    timer = setTimeout(() => Promise.all(urls.map(probe)).catch(reject), delayMs);
-  });
+  const { promise: allWaiting, resolve, reject } = Promise.withResolvers<ClientWait>();
+  const probe = async (url: string): Promise<void> => {
+    const limits = { timeoutMs: inquiry.pageTimeoutMs };
+    const page = await inquiry.connectionTo(url).pageOrFailure(readinessPath, limits);
+    const reason = page instanceof Failure ? undefined : parseClientWait(page.text);
+    if (reason !== undefined) reasons.set(url, reason);
+    if (urls.every((one) => reasons.has(one))) resolve(new ClientWait(reasons));
+  };
+  const delayMs = Math.min(probeAfterMs, inquiry.pageTimeoutMs / 2);
+  const timer = setTimeout(() => Promise.all(urls.map(probe)).catch(reject), delayMs);
 
   try {
     return await Promise.race([request, allWaiting]);

@@ -109,7 +109,7 @@ export class ClientProxy implements AsyncDisposable {
     this.#checkOpen();
     const hasClients = ([{ state }, { connections }]: readonly [Supervisor, Binding]): boolean =>
       state === "serving" && Atomics.load(connections, 0) > 0;
-    if (![...this.#bindings].some(hasClients)) {
+    if (!this.#bindings.entries().some(hasClients)) {
       throw new RangeError(`proxy ${this.name} has no open connection to reset`);
     }
 

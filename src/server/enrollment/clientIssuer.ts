@@ -214,7 +214,7 @@ export class ClientIssuer {
     });
 
     const certificate = new X509Certificate(cert);
-    if (Date.parse(certificate.validFrom) > Date.now()) {
+    if (certificate.validFromDate.getTime() > Date.now()) {
       const message = `${order.name} was revoked on a host whose clock was ahead, so a new certificate would be dated ${new Date(issuedMsOf(certificate)).toISOString()}`;
       throw new EnrollmentError(Status.conflict, message);
     }

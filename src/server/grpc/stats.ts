@@ -80,7 +80,7 @@ export class GrpcStats {
   /** Whether a request for a finite method is in progress, over gRPC or the JSON API. */
   get hasOpenRequests(): boolean {
     if (this.#replies.some(({ isOver }) => !isOver)) return true;
-    return [...this.#methods.values()].some((method) => method.isFinite && method.open > 0);
+    return this.#methods.values().some((method) => method.isFinite && method.open > 0);
   }
 
   /** Tracks a request of the JSON API, which does not report every way in which one ends. */

@@ -74,10 +74,8 @@ export class AccessFile implements AccessLog {
   /** Resolves when all waiting lines are written, or after a timeout. */
   async close(): Promise<void> {
     this.#unsubscribe();
-    let timer: NodeJS.Timeout | undefined;
-    const timeout = new Promise((resolve) => {
-      timer = setTimeout(resolve, closeMsMax);
-    });
+    const { promise: timeout, resolve } = Promise.withResolvers<void>();
+    const timer = setTimeout(resolve, closeMsMax);
 
     await Promise.race([this.#writing, timeout]);
     this.#isClosed = true;

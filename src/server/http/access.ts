@@ -15,7 +15,7 @@ export const openAccess: AccessRules = { cors: ["*"], hostWhitelist: [] };
 
 /** Converts a page's URL to the form in which browsers send its origin. Other texts stay the same. */
 export function toOrigin(text: string): string {
-  const url = URL.canParse(text) ? new URL(text) : undefined;
+  const url = URL.parse(text);
   // `url.origin` is "null" for the schemes of browser extensions and apps.
   return url?.host ? `${url.protocol}//${url.host}` : text;
 }

@@ -185,7 +185,7 @@ export class Http1Server {
 
   // Node regards a connection as idle when its response has ended, even if most of it is unsent.
   #closeIdle(): void {
-    if ([...this.#sockets].every(({ writableLength }) => writableLength === 0)) {
+    if (this.#sockets.values().every(({ writableLength }) => writableLength === 0)) {
       this.#server.closeIdleConnections();
     }
   }

@@ -27,9 +27,7 @@ export function isOwnHost(hostname: string, { hostWhitelist, clientUrls }: OwnNa
   if (/(^|\.)localhost$/.test(hostname)) return true;
   if (isIP(hostname.replace(/^\[|\]$/g, "")) !== 0) return true;
   if (hostWhitelist.includes(hostname)) return true;
-  return (clientUrls?.() ?? []).some(
-    (url) => URL.canParse(url) && new URL(url).hostname === hostname,
-  );
+  return (clientUrls?.() ?? []).some((url) => URL.parse(url)?.hostname === hostname);
 }
 
 export function isOwnOrigin(origin: string, request: PageRequest, names: OwnNames): boolean {
@@ -40,10 +38,8 @@ export function isOwnOrigin(origin: string, request: PageRequest, names: OwnName
 
   const { protocol, host, hostname } = new URL(origin);
   // A proxy may have ended TLS, so the scheme only determines the default port.
-  const isOriginHost = (name: string | undefined): boolean => {
-    const url = `${protocol}//${name}`;
-    return name !== undefined && URL.canParse(url) && new URL(url).host === host;
-  };
+  const isOriginHost = (name: string | undefined): boolean =>
+    name !== undefined && URL.parse(`${protocol}//${name}`)?.host === host;
 
   // Only the member's certificate can prove such a name.
   if (protocol === "http:" && !isOwnHost(hostname, names)) {

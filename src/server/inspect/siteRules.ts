@@ -22,10 +22,9 @@ export class SiteRules {
 
   /** @returns the site that the browser has asked for; undefined if it is rejected. */
   resolveSite(host: string | undefined, isSecure: boolean): URL | undefined {
-    const text = `${isSecure ? "https" : "http"}://${host}`;
-    if (!plainHost.test(host ?? "") || !URL.canParse(text)) return undefined;
+    const site = URL.parse(`${isSecure ? "https" : "http"}://${host}`);
+    if (site === null || !plainHost.test(host ?? "")) return undefined;
 
-    const site = new URL(text);
     return isSecure || isOwnHost(site.hostname, this.#config) ? site : undefined;
   }
 

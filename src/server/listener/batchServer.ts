@@ -83,7 +83,7 @@ export class BatchServer {
   }
 
   get hasOpenRequests(): boolean {
-    return [...this.#sessions].some((session) => session.hasOpenRequests);
+    return this.#sessions.values().some((session) => session.hasOpenRequests);
   }
 
   close(): void {

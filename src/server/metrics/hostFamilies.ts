@@ -16,8 +16,8 @@ export function writeHost(text: MetricsText, peerCertFile: string | undefined): 
 
   // A missing or partly written file must not fail the scrape.
   const expiry =
-    peerCertFile && attempt(() => new X509Certificate(readFileSync(peerCertFile)).validTo);
+    peerCertFile && attempt(() => new X509Certificate(readFileSync(peerCertFile)).validToDate);
   if (!expiry) return;
   const help = "Expiry of the peer certificate, in Unix time.";
-  text.gauge("quorlet_peer_certificate_expiry_seconds", help, Date.parse(expiry) / 1_000);
+  text.gauge("quorlet_peer_certificate_expiry_seconds", help, expiry.getTime() / 1_000);
 }

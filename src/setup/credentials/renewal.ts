@@ -57,7 +57,7 @@ export async function renewFiles(
     const { credentials, endpoints } = await obtain();
 
     const renewed = new X509Certificate(credentials.cert);
-    const fromMs = Date.parse(renewed.validFrom);
+    const fromMs = renewed.validFromDate.getTime();
     const expiresMs = expiresMsOf(renewed);
     if (Date.now() < fromMs || expiresMs <= Date.now()) {
       throw new StartError(

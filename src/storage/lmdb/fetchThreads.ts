@@ -59,7 +59,7 @@ export class FetchThreads {
 
   readonly #onIdle = (): void => {
     this.#hasFailed = false;
-    const isBusy = this.#waiting.length > 0 || [...this.#threads.values()].some(Boolean);
+    const isBusy = this.#waiting.length > 0 || this.#threads.values().some(Boolean);
     if (isBusy) this.#idleTimer?.refresh();
     else this.close();
   };
