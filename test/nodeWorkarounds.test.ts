@@ -204,7 +204,9 @@ test("server/http/http1.ts: the writes of one tick are joined into one chunk", a
   assert.match(await text(client), /\r\n2\r\nab\r\n/);
 });
 
-test("backup/destination/s3Agent.ts: a request fails if its socket has unread bytes", async (t) => {
+test("backup/destination/s3Agent.ts: a request fails if its socket has unread bytes", {
+  skip: /^v26\.1[34]\./.test(process.version) && "needs Node 26.15",
+}, async (t) => {
   const server = createServer((socket) => socket.on("error", () => {}).end("unread"));
   const socket = await connectTo(t, server);
   await once(socket, "readable");
