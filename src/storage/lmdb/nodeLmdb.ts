@@ -96,6 +96,8 @@ interface NodeLmdb {
  * @throws if it is missing or was built for another Node.
  */
 export function loadNodeLmdb(): NodeLmdb {
+  // Bun loads the addon, and exits at its first call of a function that only V8 has.
+  if (process.versions.bun !== undefined) throw new Error("node-lmdb does not support Bun");
   return loadPackage("node-lmdb");
 }
 
