@@ -34,7 +34,7 @@ const allowedImports = {
   setup: [...clusterLayers, "restore", "backup"],
   gateway: ["base", "telemetry", "net", "protocol", "client"],
   admin: [...belowServer, "client", "cluster", "restore", "backup", "setup"],
-  commandLine: ["base", "net", "storage", "api", "server", "admin"],
+  commandLine: ["base", "net", "storage", "api", "admin"],
   cli: [...setupLayers, "admin", "commandLine"],
   launch: [...setupLayers, "gateway", "admin", "commandLine", "cli", "bench"],
   simulator: serverLayers,
@@ -44,7 +44,7 @@ const allowedImports = {
   workers: [...serverLayers, "simulator", "bench"],
 };
 
-const modulesWithoutCycles = ["server", "cli", "launch"];
+const modulesWithoutCycles = ["server", "commandLine", "cli", "launch"];
 
 const relativeImport = /\b(?:from|import)\s*\(?\s*"(\.\.?\/[^"]+)"/g;
 

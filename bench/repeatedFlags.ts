@@ -1,6 +1,6 @@
 // Commander keeps only the last value of a repeated flag, without notice.
 import type { Command } from "commander";
-import { repeatedFlagWarning } from "../src/commandLine/flags/repeated.ts";
+import { repeatedFlagWarning } from "../src/commandLine/flags/flag.ts";
 
 export function warnOfRepeatedFlags(command: Command): void {
   for (const option of command.options.filter(({ variadic }) => !variadic)) {

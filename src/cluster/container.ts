@@ -1,4 +1,4 @@
-// Recognizes a container of Quorlet's image, and finds its volumes.
+// Recognizes a container of Quorlet's image, finds its volumes, and words its warnings.
 import { readFileSync } from "node:fs";
 import { isAbsolute, join, resolve } from "node:path";
 
@@ -67,3 +67,9 @@ export function outsideVolume(container: Container, dataDir: string): string | u
   if (meant === undefined || meant === own) return undefined;
   return `${own} is lost with the container; to restore to the volume, pass --data-dir ${meant}`;
 }
+
+const unreachable = "only on localhost, which published ports and other containers cannot reach";
+
+export const memberOnLoopback = `the member listens ${unreachable}: pass --listen-client-urls http://0.0.0.0:2379 and --advertise-client-urls http://HOST:2379`;
+
+export const devOnLoopback = `the members listen ${unreachable}: pass --host 0.0.0.0, and --ui write for the dashboard`;

@@ -5,9 +5,6 @@ import { isServerWord } from "./catalog/serverCommands.ts";
 /** "quorlet" is the short form, with more detailed messages than etcd's. */
 export type Tool = "quorlet" | "etcdctl" | "etcdutl";
 
-/** Names under which the program behaves like etcd's own tools. */
-export const toolNames = ["etcdctl", "etcdutl"] as const;
-
 export interface ClientLine {
   readonly tool: Tool;
   readonly args: readonly string[];
@@ -15,8 +12,8 @@ export interface ClientLine {
   readonly isLinked?: boolean;
 }
 
-/** The commands of `quorlet` that select one of these tools without a link. */
-export const toolAliases: ReadonlyMap<string, (typeof toolNames)[number]> = new Map([
+/** The commands of `quorlet` that select one of etcd's tools, as a link with its name does. */
+export const toolAliases: ReadonlyMap<string, Tool> = new Map([
   ["ctl", "etcdctl"],
   ["utl", "etcdutl"],
 ]);
@@ -36,7 +33,7 @@ export const programName = ([, started = ""]: readonly string[]): string | undef
 export function clientLine(argv: readonly string[]): ClientLine | undefined {
   const args = argv.slice(2);
   const link = programName(argv);
-  const named = toolNames.find((name) => name === link);
+  const named = toolAliases.values().find((name) => name === link);
   if (named !== undefined) return { tool: named, args, isLinked: true };
 
   const [first = "", ...rest] = args;

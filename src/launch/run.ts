@@ -1,5 +1,4 @@
 // Finds the command of a line that is not for a client, runs it, and reports its errors.
-import { readFileSync } from "node:fs";
 import { ConfigError } from "../base/configError.ts";
 import { defaultEtcdVersion, type EtcdVersion } from "../base/etcdVersion.ts";
 import { FileError } from "../base/fileError.ts";
@@ -7,8 +6,6 @@ import { StartError } from "../base/startError.ts";
 import { explainHangup } from "../cli/io/hangup.ts";
 import { ownName } from "../cli/output/printedCommand.ts";
 import { release } from "../cli/release.ts";
-import type { serverCommands } from "../commandLine/catalog/serverCommands.ts";
-import type { SetupName } from "../commandLine/catalog/setupCommands.ts";
 import { programName } from "../commandLine/clientLine.ts";
 import { hideSecrets } from "../commandLine/processName.ts";
 import { reportsPortInUse } from "../net/bindError.ts";
@@ -16,8 +13,9 @@ import { DataDirError } from "../storage/directory/dataDirError.ts";
 import { devConfig } from "./dev/dev.ts";
 import { runDev } from "./dev/run.ts";
 import { firstSteps, formatServerHelp } from "./help.ts";
+import { withoutImageDefault } from "./image/directories.ts";
 import { fitErrorsToTerminal, printError, printWarning } from "./output/print.ts";
-import { requestsHelp, requestsVersion, serverCommand, withHelpAsFlag } from "./serve/command.ts";
+import { requestsHelp, requestsVersion, serverArguments, withHelpAsFlag } from "./serve/command.ts";
 import { runServe } from "./serve/server.ts";
 import { gatherSettings } from "./serve/sources.ts";
 
@@ -32,7 +30,7 @@ function printVersions(args: readonly string[]): void {
 function readReportedVersion(line: readonly string[]): EtcdVersion {
   const args = line.filter((arg) => !/^--?version$/.test(arg));
   try {
-    const settings = gatherSettings({ args, environment: process.env, readFile: readFileSync });
+    const settings = gatherSettings({ args, environment: process.env });
     return settings.choice("reported-version");
   } catch (error) {
     if (error instanceof ConfigError) return defaultEtcdVersion;
@@ -71,20 +69,13 @@ export async function runServer(line: readonly string[]): Promise<void> {
   }
 }
 
-type FirstWord<Name> = Name extends `${infer Word} ${string}` ? Word : Name;
-type Handler = (args: readonly string[]) => Promise<void>;
-
-/** `serve` is selected by `serverCommand`, since its name is optional. */
-const handlers: Readonly<Record<string, Handler>> = {
-  dev: (args) => runDev(devConfig(args, process.env)),
-  bench: runBench,
-  gateway: async (args) => (await import("./gateway/command.ts")).runGateway(args),
-} satisfies Record<FirstWord<Exclude<keyof typeof serverCommands, SetupName | "serve">>, Handler>;
-
 async function dispatch(args: readonly string[]): Promise<void> {
   const [word, ...rest] = args;
-  const server = serverCommand(args, process.env);
-  if (server !== undefined) return runServe(server);
+  const flags = serverArguments(args, process.env);
+  if (flags !== undefined) {
+    const environment = withoutImageDefault(process.env);
+    return runServe({ settings: gatherSettings({ args: flags, environment }) });
+  }
 
   // Scripts for etcd, such as its own tests, read the errors of its commands through a terminal.
   if (word !== "gateway") fitErrorsToTerminal();
@@ -96,8 +87,9 @@ async function dispatch(args: readonly string[]): Promise<void> {
   }
 
   if (word === "__complete") return runBench([word, ...rest.slice(1)]);
-  const handler = handlers[word];
-  if (handler !== undefined) return handler(rest);
+  if (word === "bench") return runBench(rest);
+  if (word === "dev") return runDev(devConfig(rest, process.env));
+  if (word === "gateway") return (await import("./gateway/command.ts")).runGateway(rest);
 
   const { runSetup } = await import("./setup/run.ts");
   const member = await runSetup(word, rest);

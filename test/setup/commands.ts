@@ -104,11 +104,11 @@ export async function serve(): Promise<SecuredMember | undefined> {
     environment: {},
     readFile: readFileSync,
     isInUse,
+    isEnrolled: true,
   };
-  const settings = gatherSettings(sources);
-  const secured = await SecuredMember.open(dataDir, settings);
+  const { secured, settings } = await SecuredMember.open(dataDir, gatherSettings(sources));
   try {
-    await secured.prepare(serveConfig(sources, settings), new AbortController().signal);
+    await secured.prepare(serveConfig(settings, sources), new AbortController().signal);
     const { planned } = secured;
     const found = await local.inspect();
     const marker = planned

@@ -4,8 +4,7 @@ import { Failure } from "../../admin/failure.ts";
 import { parseInt64, quoted } from "../../admin/text/goText.ts";
 import { errorMessage } from "../../base/builtins.ts";
 import { parseDuration } from "../../base/time/duration.ts";
-import type { Flag, FlagTable } from "../../commandLine/flags/flag.ts";
-import { repeatedFlagWarning } from "../../commandLine/flags/repeated.ts";
+import { type Flag, type FlagTable, repeatedFlagWarning } from "../../commandLine/flags/flag.ts";
 import { parseCsvRecord } from "./csvRecord.ts";
 
 export type { FlagTable };

@@ -1,5 +1,5 @@
 // The commands that run, set up or measure a cluster. They are in the server's bundle, so a row
-// does not import its handler: launch/run.ts and launch/setup/run.ts have one for each name.
+// does not import its handler: launch/run.ts and launch/setup/run.ts select it.
 
 import type { CommandRow, CommandTable } from "./commandRow.ts";
 import { gatewayFlags } from "./gatewayFlags.ts";

@@ -1,9 +1,9 @@
 // Every flag of the server and of `quorlet dev`, grouped as in the help.
 
-import { type FormatName, formatNames } from "../../admin/import/formatNames.ts";
+import { formatNames } from "../../admin/import/formatNames.ts";
 import { etcdVersions } from "../../base/etcdVersion.ts";
 import { defaultRequestLimits } from "../../base/requestLimits.ts";
-import { type Transport, transports } from "../../base/transport.ts";
+import { transports } from "../../base/transport.ts";
 import { uiModes } from "../../base/uiMode.ts";
 import { coldStoreModes } from "../../storage/engine.ts";
 import { storeEngines } from "../../storage/engineNames.ts";
@@ -12,12 +12,12 @@ import {
   choice,
   flag,
   list,
+  type Merged,
   marked,
   path,
   repeatableList,
   type ServerFlag,
   type ServerFlagTable,
-  setting,
 } from "../flags/serverFlag.ts";
 
 const experimental = { experimental: true } as const;
@@ -66,28 +66,17 @@ const clustering = {
   "election-timeout": shared(
     flag(1000, "milliseconds without a leader before an election", [1, 2 ** 53]),
   ),
-  "initial-election-tick-advance": setting(
+  "initial-election-tick-advance": flag(
     true,
     "at a start, elect a leader as soon as all voters are connected",
-    (electsEarly) => ({ electsEarly }),
   ),
   "strict-reconfig-check": shared(
-    setting(true, "reject membership changes that could cause quorum loss", (strict) => ({
-      changePolicy: { strict },
-    })),
+    flag(true, "reject membership changes that could cause quorum loss"),
   ),
   "force-new-cluster": transient(
     flag(false, "remove all other members; only for disaster recovery"),
   ),
-  "max-learners": shared({
-    ...setting(
-      1,
-      "maximum number of learners",
-      (learnersMax) => ({ changePolicy: { learnersMax } }),
-      [0, 64],
-    ),
-    ...experimental,
-  }),
+  "max-learners": shared({ ...flag(1, "maximum number of learners", [0, 64]), ...experimental }),
 };
 
 const discovery = marked(
@@ -205,16 +194,8 @@ const monitoring = {
     "log rotation settings; maxsize is in megabytes and maxage in days",
   ),
   ...marked(experimental, {
-    "warning-apply-duration": setting(
-      "100ms",
-      "log requests that take longer than this to apply",
-      (apply) => ({ slowMs: { apply } }),
-    ),
-    "warning-unary-request-duration": setting(
-      "300ms",
-      "log unary requests slower than this",
-      (request) => ({ slowMs: { request } }),
-    ),
+    "warning-apply-duration": flag("100ms", "log requests that take longer than this to apply"),
+    "warning-unary-request-duration": flag("300ms", "log unary requests slower than this"),
     "enable-distributed-tracing": flag(false, "export traces of requests with OpenTelemetry"),
     "distributed-tracing-address": flag(
       "localhost:4317",
@@ -253,27 +234,13 @@ const extensions = {
     "memory of the process; 0 means the limit of its container or machine",
   ),
   "promote-learners": shared(
-    setting(
-      false,
-      "promote learners automatically once they have caught up",
-      (promoteLearners) => ({ changePolicy: { promoteLearners } }),
-    ),
+    flag(false, "promote learners automatically once they have caught up"),
   ),
-  "leader-priority": setting(
-    0,
-    "the healthy voter with the highest priority leads",
-    (leaderPriority) => ({ placement: { leaderPriority } }),
-    [0, 1000],
-  ),
-  "read-replica": setting(
-    false,
-    "as a learner, serve all requests and skip automatic promotion",
-    (readReplica) => ({ placement: { readReplica } }),
-  ),
-  arbiter: setting(
+  "leader-priority": flag(0, "the healthy voter with the highest priority leads", [0, 1000]),
+  "read-replica": flag(false, "as a learner, serve all requests and skip automatic promotion"),
+  arbiter: flag(
     false,
     "vote and keep all data, but lead only if no other member can, and publish no client URL",
-    (arbiter) => ({ placement: { arbiter } }),
   ),
   "lease-reads": shared(
     flag(false, "serve reads without a quorum round; needs bounded clock drift"),
@@ -370,7 +337,8 @@ export const serverFlagGroups = {
   "Unsupported (only the default is accepted)": unsupported,
 } satisfies Record<string, ServerFlagTable>;
 
-export const serverFlags: ServerFlagTable = Object.assign({}, ...Object.values(serverFlagGroups));
+type ServerFlags = Merged<(typeof serverFlagGroups)[keyof typeof serverFlagGroups]>;
+export const serverFlags: ServerFlags = Object.assign({}, ...Object.values(serverFlagGroups));
 
 /** Settings that only the configuration file has, as in etcd. */
 export const fileOnlySettings = {
@@ -378,16 +346,7 @@ export const fileOnlySettings = {
 } satisfies ServerFlagTable;
 
 /** All settings that a configuration file can have. */
-export const fileFlags: ServerFlagTable = { ...serverFlags, ...fileOnlySettings };
-
-/** The flags that have choices, with the types of their values. */
-export type FlagChoices = ChoicesOf<typeof clustering & typeof monitoring & typeof extensions> & {
-  readonly format: FormatName;
-  readonly transport: Transport;
-};
-type ChoicesOf<Table> = {
-  [Name in keyof Table]: Table[Name] extends { choices: readonly (infer Value)[] } ? Value : never;
-};
+export const fileFlags = { ...serverFlags, ...fileOnlySettings };
 
 export const devFlags = {
   members: flag(3, "number of members in a new cluster", [1, 9]),
@@ -415,7 +374,8 @@ export const devFlags = {
       "",
       "keys to create at startup: a snapshot, or a file for quorlet import; if repeated, later files take precedence",
     ),
-    repeatable: true,
+    // A path may contain a comma.
+    separator: "\0",
   },
   format: {
     ...choice(formatNames, "format of the --seed files, as in quorlet import"),

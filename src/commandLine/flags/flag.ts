@@ -32,3 +32,7 @@ function lacksOneWord(typed: string, name: string): boolean {
   const words = name.split("-");
   return words.length > 2 && words.some((_, at) => words.toSpliced(at, 1).join("-") === typed);
 }
+
+/** As in etcd, a script can override a flag by repeating it. The values may be secrets. */
+export const repeatedFlagWarning = (name: string): string =>
+  `--${name} is given more than once; only its last value is used`;

@@ -1,6 +1,4 @@
 // What a server flag has in addition to other flags, and the shorthands that define one.
-import type { Overrides } from "../../base/withDefaults.ts";
-import type { ServerSettings } from "../../server/settings.ts";
 import type { Flag } from "./flag.ts";
 
 export interface ServerFlag extends Flag {
@@ -11,10 +9,10 @@ export interface ServerFlag extends Flag {
   /** The prefix `experimental-`, which the flag has in etcd 3.5, is also accepted. */
   readonly experimental?: true;
   /**
-   * All values of a repeated flag are used, and are joined with commas. etcd's own flags must not
-   * have this property: there, the last value replaces the others, also in lists of allowed names.
+   * All values of a repeated flag are used, and are joined with this text. etcd's own flags must
+   * not have it: there, the last value replaces the others, also in lists of allowed names.
    */
-  readonly repeatable?: true;
+  readonly separator?: string;
   /** The whole value is a path. `init` and `join` store it as an absolute one. */
   readonly isPath?: true;
   /** The value lists the names that a certificate may have, so an empty one deserves a warning. */
@@ -27,61 +25,72 @@ export interface ServerFlag extends Flag {
    * - `transient`: it applies to one start.
    */
   readonly inSetup?: "refused" | "transient";
-  /** Converts the value to a server setting. Other flags are read by code in launch/serve. */
-  readonly sets?: (value: never) => Overrides<ServerSettings>;
 }
 
 export type ServerFlagTable = Readonly<Record<string, ServerFlag>>;
 
+export type FlagName<Table> = keyof Table & string;
+
+/** The names of the flags whose rows have these properties. */
+export type NameOf<Table, Row> = {
+  [Name in FlagName<Table>]: Table[Name] extends Row ? Name : never;
+}[FlagName<Table>];
+
+/** One table with the flags of all tables in a union. */
+export type Merged<Tables> = (Tables extends unknown ? (table: Tables) => void : never) extends (
+  table: infer All,
+) => void
+  ? All
+  : never;
+
+export const flagNames = <Table extends object>(table: Table): readonly FlagName<Table>[] =>
+  Object.keys(table) as FlagName<Table>[];
+
 type Default = string | number | boolean;
+type Row<Kind extends Flag["kind"]> = ServerFlag & { readonly kind: Kind };
+type TextKind<Text> = Text extends `${number}${"ms" | "s" | "m" | "h"}` ? "duration" : "text";
+type RowOf<Value> = Row<
+  Value extends boolean ? "bool" : Value extends number ? "integer" : TextKind<Value>
+>;
 
 /** The default determines the kind: `true`, `128`, `"5s"` or other text. */
-export function flag(value: Default, help: string, range?: ServerFlag["range"]): ServerFlag {
-  const common = { help, fallback: `${value}`, ...(range && { range }) };
-  if (typeof value === "boolean") return { ...common, kind: "bool" };
-  if (typeof value === "number") return { ...common, kind: "integer" };
-  return { ...common, kind: /^\d+(ms|s|m|h)$/.test(value) ? "duration" : "text" };
-}
-
-/** A flag that sets one server setting. A duration is passed in milliseconds. */
-export function setting<Value extends Default>(
+export function flag<Value extends Default>(
   value: Value,
   help: string,
-  sets: (value: Value extends boolean ? boolean : number) => Overrides<ServerSettings>,
   range?: ServerFlag["range"],
-): ServerFlag {
-  return { ...flag(value, help, range), sets };
+): RowOf<Value> {
+  let kind: Flag["kind"] = /^\d+(ms|s|m|h)$/.test(`${value}`) ? "duration" : "text";
+  if (typeof value === "boolean") kind = "bool";
+  if (typeof value === "number") kind = "integer";
+  return { kind, help, fallback: `${value}`, ...(range && { range }) } as RowOf<Value>;
 }
 
-export const list = (fallback: string, help: string): ServerFlag => ({
-  kind: "list",
-  help,
-  fallback,
-});
+export function list(fallback: string, help: string): Row<"list"> {
+  return { kind: "list", help, fallback };
+}
 
-export const path = (help: string): ServerFlag => ({ ...flag("", help), isPath: true });
+export const path = (help: string): Row<"text"> => ({ ...flag("", help), isPath: true });
 
-export const allowList = (help: string): ServerFlag => ({ ...list("", help), isAllowList: true });
+export const allowList = (help: string): Row<"list"> => ({ ...list("", help), isAllowList: true });
 
 /** A list whose items may also be given with one flag each. */
-export const repeatableList = (help: string): ServerFlag => ({
-  ...list("", help),
-  repeatable: true,
-});
+export function repeatableList(help: string): Row<"list"> {
+  return { ...list("", help), separator: "," };
+}
 
 /** The first choice is the default. */
 export function choice<const Choices extends readonly [string, ...string[]]>(
   choices: Choices,
   help: string,
-): ServerFlag & { readonly choices: Choices } {
-  return { ...flag(choices[0], help), choices };
+): Row<"text"> & { readonly choices: Choices } {
+  return { kind: "text", help, fallback: choices[0], choices };
 }
 
 /** Adds the same properties to several flags. */
-export function marked<Name extends string>(
+export function marked<Table extends ServerFlagTable>(
   mark: Partial<ServerFlag>,
-  flags: Readonly<Record<Name, ServerFlag>>,
-): Readonly<Record<Name, ServerFlag>> {
-  const rows = Object.entries<ServerFlag>(flags).map(([name, one]) => [name, { ...one, ...mark }]);
+  flags: Table,
+): Table {
+  const rows = Object.entries(flags).map(([name, one]) => [name, { ...one, ...mark }]);
   return Object.fromEntries(rows);
 }

@@ -1,9 +1,7 @@
 // Parses a command line by the rules of Go's package flag.
 import { ConfigError } from "../../base/configError.ts";
-import { nearestFlag } from "./flag.ts";
-import { type FlagName, resolveFlag } from "./flagName.ts";
-import { repeatedFlagWarning } from "./repeated.ts";
-import type { ServerFlagTable } from "./serverFlag.ts";
+import { nearestFlag, repeatedFlagWarning } from "./flag.ts";
+import type { FlagName, ServerFlagTable } from "./serverFlag.ts";
 import { parseBool } from "./serverValues.ts";
 
 /**
@@ -12,28 +10,27 @@ import { parseBool } from "./serverValues.ts";
  * @returns the values by flag name. An empty value does not replace another one.
  * @throws {ConfigError} with etcd's messages and exit codes.
  */
-export function parseLine(
+export function parseLine<Table extends ServerFlagTable>(
   args: readonly string[],
-  flags: ServerFlagTable,
+  flags: Table,
   warn: (message: string) => void,
-): ReadonlyMap<FlagName, string> {
-  const given = new Map<FlagName, string>();
+): ReadonlyMap<FlagName<Table>, string> {
+  const given = new Map<FlagName<Table>, string>();
   for (const [name, all] of valuesByFlag(args, flags)) {
     const values = all.filter((text) => text !== "");
-    const isRepeatable = flags[name]?.repeatable === true;
-    if (!isRepeatable && new Set(values).size > 1) warn(repeatedFlagWarning(name));
+    const separator = flags[name]?.separator;
+    if (!separator && new Set(values).size > 1) warn(repeatedFlagWarning(name));
     if (values.length > 0 && all.at(-1) === "") warn(`the last --${name} is empty and ignored`);
-    given.set(name, isRepeatable ? values.join() : (values.at(-1) ?? ""));
+    given.set(name, separator ? values.join(separator) : (values.at(-1) ?? ""));
   }
   return given;
 }
 
-/** @throws {ConfigError} */
-export function valuesByFlag(
+function valuesByFlag<Table extends ServerFlagTable>(
   args: readonly string[],
-  flags: ServerFlagTable,
-): ReadonlyMap<FlagName, readonly string[]> {
-  const given = new Map<FlagName, string[]>();
+  flags: Table,
+): ReadonlyMap<FlagName<Table>, readonly string[]> {
+  const given = new Map<FlagName<Table>, string[]>();
   for (let i = 0; i < args.length; i++) {
     const arg = args[i] ?? "";
     // Two dashes end the flags. No arguments may follow them.
@@ -52,6 +49,16 @@ export function valuesByFlag(
     given.getOrInsert(key, []).push(text);
   }
   return given;
+}
+
+/** @returns the key in the table for a name that the user wrote, without its dashes. */
+export function resolveFlag<Table extends ServerFlagTable>(
+  written: string,
+  flags: Table,
+): FlagName<Table> | undefined {
+  if (Object.hasOwn(flags, written)) return written;
+  const name = written.replace(/^experimental-/, "");
+  return flags[name]?.experimental ? name : undefined;
 }
 
 /** Separates the operands of a command from its flags, between which they may stand. */

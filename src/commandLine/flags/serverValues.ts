@@ -22,22 +22,20 @@ export function splitCommaList(text: string): readonly string[] {
   return [...new Set(parts)].filter((part) => part !== "");
 }
 
+export const valueKinds = {
+  bool: { parse: parseBool, wanted: "true or false" },
+  integer: { parse: parseInteger, wanted: "a whole number" },
+  duration: { parse: parseDuration, wanted: "a duration such as 500ms, 10s or 1h30m" },
+};
+
 /** Whether a text means the flag's default, however it is written: "FALSE", "0s", "2h0m0s". */
 export function meansDefault({ kind, fallback }: ServerFlag, text: string): boolean {
-  if (text === fallback) return true;
-  switch (kind) {
-    case "bool":
-      return parseBool(text) === parseBool(fallback);
-    case "integer":
-      return parseInteger(text) === parseInteger(fallback);
-    case "duration":
-      return parseDuration(text) === parseDuration(fallback);
-    case "list":
-    case "text": {
-      // The retention has the type text, but "0" and "0s" are equal.
-      const duration = parseDuration(fallback);
-      if (duration !== undefined) return parseDuration(text) === duration;
-      return splitCommaList(text).join() === splitCommaList(fallback).join();
-    }
+  if (kind !== "text" && kind !== "list") {
+    return valueKinds[kind].parse(text) === valueKinds[kind].parse(fallback);
   }
+
+  // The retention has the type text, but "0" and "0s" are equal.
+  const duration = parseDuration(fallback);
+  if (duration !== undefined) return parseDuration(text) === duration;
+  return splitCommaList(text).join() === splitCommaList(fallback).join();
 }

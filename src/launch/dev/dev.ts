@@ -5,13 +5,14 @@ import { ConfigError } from "../../base/configError.ts";
 import { isLoopback } from "../../base/loopback.ts";
 import { parseDuration } from "../../base/time/duration.ts";
 import type { ClusterOptions } from "../../cluster/clusterOptions.ts";
-import { isImage } from "../../cluster/container.ts";
+import { devOnLoopback, isImage } from "../../cluster/container.ts";
 import type { ProxyOptions } from "../../cluster/faults/clientProxies.ts";
 import { devFlags } from "../../commandLine/catalog/serverFlags.ts";
-import { parseLine, valuesByFlag } from "../../commandLine/flags/serverSyntax.ts";
-import { devOnLoopback } from "../image/warnings.ts";
+import { parseLine } from "../../commandLine/flags/serverSyntax.ts";
 import { initialRetentionMin, readSites, sharedOptions } from "../serve/sharedOptions.ts";
-import { readLine, Settings } from "../settings/settings.ts";
+import { Settings } from "../settings/settings.ts";
+
+type DevSettings = Settings<typeof devFlags>;
 
 /** What to do with the cluster once it has started. */
 export interface DevScenario {
@@ -38,38 +39,26 @@ export interface DevConfig extends ClusterOptions {
 export function devConfig(args: readonly string[], environment: NodeJS.ProcessEnv = {}): DevConfig {
   const end = args.includes("--") ? args.indexOf("--") : args.length;
   const command = args.slice(end + 1);
-  const own = args.slice(0, end);
 
-  // A path may contain a comma, so these values are not read as a list.
-  const seedFiles = valuesByFlag(own, devFlags).get("seed")?.filter(Boolean) ?? [];
-  const settings = new Settings(devFlags);
-  const line = parseLine(own, devFlags, (warning) => settings.warnings.push(warning));
+  const warnings: string[] = [];
+  const line = parseLine(args.slice(0, end), devFlags, (warning) => warnings.push(warning));
   // An unset variable in a script must not select the data in the default directory.
   const empty = (["data-dir", "seed", "proxy", "chaos", "gateway"] as const).find(
     (name) => line.get(name) === "",
   );
   if (empty) throw new ConfigError(`--${empty} must not be empty`);
-  readLine(settings, line);
+  const settings = new Settings(devFlags, {}, warnings).withLine(line);
 
   const isTemporary = command.length > 0;
-  const hasStorageFlag = (["memory", "data-dir", "wal-dir"] as const).some((name) =>
-    settings.isSet(name),
-  );
-  const inMemory = hasStorageFlag ? settings.bool("memory") : isTemporary;
-  const conflict = (["data-dir", "wal-dir"] as const).find(
-    (name) => inMemory && settings.isSet(name),
-  );
-  if (conflict) throw new ConfigError(`--memory cannot be used with --${conflict}`);
+  const place = settings.firstSet("data-dir", "wal-dir");
+  const inMemory = place || settings.isSet("memory") ? settings.bool("memory") : isTemporary;
+  if (inMemory && place) throw new ConfigError(`--memory cannot be used with --${place}`);
 
   const members = settings.integer("members");
   const host = settings.text("host");
-  if (isImage(environment) && !isTemporary && !settings.isSet("host")) {
-    settings.warnings.push(devOnLoopback);
-  }
+  if (isImage(environment) && !isTemporary && !settings.isSet("host")) warnings.push(devOnLoopback);
 
-  const gatewayPort = settings.isSet("gateway")
-    ? settings.integer("gateway", [0, 65_535])
-    : undefined;
+  const gatewayPort = settings.optionalInteger("gateway", [0, 65_535]);
   const ports = clientPorts(settings, members, isTemporary ? [] : choosePorts(gatewayPort));
   if (gatewayPort && ports.includes(gatewayPort)) {
     throw settings.invalid("gateway", "a port that is not in --client-ports");
@@ -89,21 +78,17 @@ export function devConfig(args: readonly string[], environment: NodeJS.ProcessEn
     host,
     clientPorts: ports,
     ...(settings.isSet("transport") && { transport: settings.choice("transport") }),
-    scenario: { ...readScenario(settings, command, seedFiles), gatewayPort },
+    scenario: { ...readScenario(settings, command), gatewayPort },
     ui: settings.isSet("ui") ? settings.choice("ui") : defaultUi,
     logFormat: "text",
-    warnings: settings.warnings,
+    warnings,
   };
 }
 
 /** The longest simulated round trip is half of the election timeout. */
 const rttMsMax = 500;
 
-function readScenario(
-  settings: Settings,
-  command: readonly string[],
-  seedFiles: readonly string[],
-): DevScenario {
+function readScenario(settings: DevSettings, command: readonly string[]): DevScenario {
   const rttMs = parseDuration(settings.text("rtt")) ?? -1;
   if (rttMs < 0 || rttMs > rttMsMax) {
     throw settings.invalid("rtt", `a duration from 0ms to ${rttMsMax}ms`);
@@ -116,14 +101,14 @@ function readScenario(
     command,
     rttMs,
     mayAddMembers: settings.text("ui") === "write",
-    seedFiles,
+    seedFiles: settings.optional("seed")?.split(devFlags.seed.separator) ?? [],
     ...(settings.isSet("format") && { seedFormat: settings.choice("format") }),
     proxies: settings.list("proxy").map((text) => parseProxy(settings, text)),
-    chaosSeed: settings.isSet("chaos") ? settings.integer("chaos") : undefined,
+    chaosSeed: settings.optionalInteger("chaos"),
   };
 }
 
-function parseProxy(settings: Settings, text: string): ProxyOptions {
+function parseProxy(settings: DevSettings, text: string): ProxyOptions {
   const [, name, port = 0] = /^([^:]+)(?::(\d+))?$/.exec(text) ?? [];
   if (name === undefined) throw settings.invalid("proxy", "a list of NAME or NAME:FIRST_PORT");
   return { name, port: Number(port) };
@@ -138,7 +123,7 @@ const choosePorts = (gatewayPort: number | undefined): readonly number[] =>
   defaultPorts.map((port) => (port === gatewayPort ? sparePort : port));
 
 function clientPorts(
-  settings: Settings,
+  settings: DevSettings,
   members: number,
   defaults: readonly number[],
 ): readonly number[] {

@@ -5,15 +5,18 @@ import { readTlsFiles, type TlsFlags, withIssuers } from "../../cli/connection/t
 import type { Credentials } from "../../client/connection/channel.ts";
 import type { TlsOptions } from "../../client/connection/tlsOptions.ts";
 import { directoryFlags } from "../../client/credentialDirectory.ts";
+import type { gatewayFlags } from "../../commandLine/catalog/gatewayFlags.ts";
 import { usageError } from "../../commandLine/flags/serverSyntax.ts";
 import type { Access } from "../../gateway/follow/memberSession.ts";
 import type { Settings } from "../settings/settings.ts";
+
+export type GatewaySettings = Settings<typeof gatewayFlags>;
 
 /**
  * No file is read yet, because the gateway must also forward if it cannot read them.
  * @throws {ConfigError}
  */
-export function readAccess(settings: Settings, environment: NodeJS.ProcessEnv): Access {
+export function readAccess(settings: GatewaySettings, environment: NodeJS.ProcessEnv): Access {
   const flags = readTlsFlags(settings);
   const read = async (): Promise<TlsOptions> =>
     await withIssuers((await readTlsFiles(flags)) ?? {}, environment);
@@ -34,7 +37,7 @@ export function readAccess(settings: Settings, environment: NodeJS.ProcessEnv): 
   return { loadTls, credentials, token: settings.text("auth-jwt-token") };
 }
 
-function readTlsFlags(settings: Settings): TlsFlags {
+function readTlsFlags(settings: GatewaySettings): TlsFlags {
   const flags = {
     cacert: settings.text("cacert") || settings.text("trusted-ca-file"),
     cert: settings.text("cert"),
@@ -47,7 +50,7 @@ function readTlsFlags(settings: Settings): TlsFlags {
   }
   if (!settings.isSet("credentials")) return flags;
 
-  const other = (["cacert", "cert"] as const).find((name) => settings.isSet(name));
+  const other = settings.firstSet("cacert", "cert");
   if (other !== undefined) throw usageError(`--${other} cannot be used with --credentials`);
   const { cacert, cert, key } = directoryFlags(settings.text("credentials"), "");
   return { ...flags, cacert, cert, key };
@@ -55,7 +58,7 @@ function readTlsFlags(settings: Settings): TlsFlags {
 
 /** A service has no terminal for a prompt, and its command line is public. */
 function readCredentials(
-  settings: Settings,
+  settings: GatewaySettings,
   environment: NodeJS.ProcessEnv,
 ): Credentials | undefined {
   const user = settings.text("user");

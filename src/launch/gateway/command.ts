@@ -3,7 +3,7 @@ import { keepYoungGenerationSmall } from "../../base/v8Flags.ts";
 import { findServiceManager } from "../../cluster/serviceManager.ts";
 import { GracefulShutdown } from "../../cluster/shutdownSignals.ts";
 import { gatewayFlags, observerFlags } from "../../commandLine/catalog/gatewayFlags.ts";
-import { flagNames } from "../../commandLine/flags/flagName.ts";
+import { flagNames } from "../../commandLine/flags/serverFlag.ts";
 import { parseLine, splitOperands, usageError } from "../../commandLine/flags/serverSyntax.ts";
 import { parseServerUrl } from "../../commandLine/flags/urls.ts";
 import { nameProcess } from "../../commandLine/processName.ts";
@@ -13,10 +13,9 @@ import { type Address, addressText, parseAddress } from "../../net/address.ts";
 import { setDefaultProxy } from "../../net/proxyRules.ts";
 import { serveHealthSocket } from "../image/healthSocket.ts";
 import { printWarning } from "../output/print.ts";
-import { readHttpProxy } from "../settings/httpProxy.ts";
-import { readLine, Settings } from "../settings/settings.ts";
+import { Settings } from "../settings/settings.ts";
 import { printVariables } from "../setup/loginVariables.ts";
-import { readAccess } from "./access.ts";
+import { type GatewaySettings, readAccess } from "./access.ts";
 import { findUpstreams } from "./findUpstreams.ts";
 
 /** @param args the arguments after "gateway". */
@@ -24,7 +23,7 @@ export async function runGateway(args: readonly string[]): Promise<void> {
   const settings = parseGatewayLine(args);
   const address = parseListenAddress(settings);
   const retryDelayMs = settings.durationMs("retry-delay");
-  const proxy = readHttpProxy(settings, process.env);
+  const proxy = settings.proxy("http-proxy", process.env);
   const follow = settings.bool("follow") ? readAccess(settings, process.env) : undefined;
   const metricsAddresses = parseMetricsAddresses(settings);
 
@@ -56,7 +55,7 @@ export async function runGateway(args: readonly string[]): Promise<void> {
  * As in etcd, no flag has a variable. ETCDCTL_ENDPOINTS often names the gateway itself.
  * @throws {ConfigError}
  */
-export function parseGatewayLine(args: readonly string[]): Settings {
+export function parseGatewayLine(args: readonly string[]): GatewaySettings {
   const { operands, flags } = splitOperands(args, gatewayFlags);
   const given = parseLine(flags, gatewayFlags, printWarning);
   if (operands.join(" ") !== "start") {
@@ -75,11 +74,10 @@ export function parseGatewayLine(args: readonly string[]): Settings {
     throw usageError("--discovery-srv cannot be used with --credentials");
   }
 
-  const settings = new Settings(gatewayFlags);
-  readLine(settings, given);
+  const settings = new Settings(gatewayFlags).withLine(given);
   settings.validate();
 
-  const unused = flagNames(observerFlags).find((name) => settings.isSet(name));
+  const unused = settings.firstSet(...flagNames(observerFlags));
   if (unused !== undefined && !settings.bool("follow")) {
     throw usageError(`--${unused} requires --follow, since clients bring their own credentials`);
   }
@@ -88,13 +86,13 @@ export function parseGatewayLine(args: readonly string[]): Settings {
   return settings;
 }
 
-function parseListenAddress(settings: Settings): Address {
+function parseListenAddress(settings: GatewaySettings): Address {
   const address = parseAddress(settings.text("listen-addr").replace(/^:/, "0.0.0.0:"));
   if (address === undefined) throw settings.invalid("listen-addr", "HOST:PORT");
   return address;
 }
 
-function parseMetricsAddresses(settings: Settings): readonly Address[] {
+function parseMetricsAddresses(settings: GatewaySettings): readonly Address[] {
   const name = "listen-metrics-urls";
   return settings.list(name).map((text) => {
     const { address, isTls } = parseServerUrl(name, text);

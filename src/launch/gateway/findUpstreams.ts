@@ -12,13 +12,13 @@ import { dialStepMsMax, parseUpstream, type Upstream } from "../../gateway/upstr
 import { dial } from "../../net/dial.ts";
 import { resolveSrv } from "../../net/srvLookup.ts";
 import { printWarning } from "../output/print.ts";
-import type { Settings } from "../settings/settings.ts";
+import type { GatewaySettings } from "./access.ts";
 
 type SrvResolver = (name: string) => Promise<readonly SrvRecord[]>;
 
 /** @throws {ConfigError | FileError} */
 export async function findUpstreams(
-  settings: Settings,
+  settings: GatewaySettings,
   resolve: SrvResolver = resolveSrv,
 ): Promise<readonly Upstream[]> {
   if (settings.isSet("discovery-srv")) {
@@ -31,22 +31,19 @@ export async function findUpstreams(
     }
   }
 
-  const hasCredentials = settings.isSet("credentials");
   const names =
-    hasCredentials && !settings.isSet("endpoints")
+    settings.isSet("credentials") && !settings.isSet("endpoints")
       ? splitCommaList(directoryFlags(settings.text("credentials")).endpoints)
       : settings.list("endpoints");
   if (names.length === 0) throw settings.invalid("endpoints", "a list of member addresses");
 
-  const hasTls =
-    hasCredentials ||
-    (["cacert", "cert"] as const).some((name) => settings.isSet(name)) ||
-    !settings.bool("insecure-transport");
+  const hasFiles = settings.firstSet("credentials", "cacert", "cert") !== undefined;
+  const hasTls = hasFiles || !settings.bool("insecure-transport");
   return names.map((name) => parseUpstream(name, hasTls));
 }
 
 async function discoverUpstreams(
-  settings: Settings,
+  settings: GatewaySettings,
   resolve: SrvResolver,
 ): Promise<readonly Upstream[]> {
   const flags = {
@@ -67,7 +64,7 @@ async function discoverUpstreams(
 /** DNS is not trusted, so each endpoint must have a certificate for the domain itself. */
 async function selectVerified(
   upstreams: readonly Upstream[],
-  settings: Settings,
+  settings: GatewaySettings,
 ): Promise<readonly Upstream[]> {
   const path = settings.text("trusted-ca-file");
   const { ca } = await withIssuers(

@@ -15,9 +15,8 @@ import {
   isImage,
   serviceDataDir,
 } from "../../cluster/container.ts";
-import type { FlagName } from "../../commandLine/flags/flagName.ts";
 import { inspectDataDir, isInUse, pkiName } from "../../storage/directory/dataDir.ts";
-import type { Settings } from "../settings/settings.ts";
+import type { ServeFlag, ServeSettings } from "../settings/settings.ts";
 
 /** A volume here may hold the data of a member whose --data-dir or --name has been left out. */
 const usualDataDirs = ["/default.etcd", "/var/lib/etcd", "/etcd-data", "/etcd"];
@@ -32,15 +31,16 @@ export function withoutImageDefault(environment: NodeJS.ProcessEnv): NodeJS.Proc
 }
 
 /**
- * Sets --data-dir, and --wal-dir if it is relative.
+ * Adds --data-dir, and --wal-dir if it is relative.
  *
  * @throws {ConfigError} if several directories qualify, or the member would start empty although
  *   another directory has data.
  */
-export async function chooseDirectories(settings: Settings, container: Container): Promise<void> {
-  const set = (flag: FlagName, text: string): void =>
-    settings.set(flag, { text, source: settings.sourceOf(flag) });
-
+export async function chooseDirectories(
+  given: ServeSettings,
+  container: Container,
+): Promise<ServeSettings> {
+  let settings = given;
   const isDefault = !settings.isSet("data-dir");
   const path = isDefault ? `${settings.text("name")}.etcd` : settings.text("data-dir");
   // A configuration file has never had the image's default.
@@ -64,25 +64,26 @@ export async function chooseDirectories(settings: Settings, container: Container
     const usual = isDefault ? usualDataDirs.map((one) => join(container.root, one)) : [];
     if (!receivesData) await refuseEmptyStart(dataDir, [...etcdDirectories, ...usual]);
 
-    set("data-dir", dataDir);
+    settings = settings.with("data-dir", dataDir);
     if (dataDir !== own && resolve(settings.text("from-etcd") || "/") === resolve(path)) {
-      set("from-etcd", dataDir);
+      settings = settings.with("from-etcd", dataDir);
     }
   }
 
   const walDir = settings.text("wal-dir");
-  if (walDir !== "" && !isAbsolute(walDir)) {
-    const places = {
-      own: resolve(container.workingDirectory, walDir),
-      etcdDirectories: etcdPaths(container, walDir),
-    };
-    set("wal-dir", await choose({ ...common, ...places, flag: "wal-dir", hasData: holdsFiles }));
-  }
+  if (walDir === "" || isAbsolute(walDir)) return settings;
+
+  const places = {
+    own: resolve(container.workingDirectory, walDir),
+    etcdDirectories: etcdPaths(container, walDir),
+  };
+  const chosen = await choose({ ...common, ...places, flag: "wal-dir", hasData: holdsFiles });
+  return settings.with("wal-dir", chosen);
 }
 
 interface Choice {
   readonly container: Container;
-  readonly flag: FlagName;
+  readonly flag: ServeFlag;
   /** The directory that applies without etcd's volumes. */
   readonly own: string;
   readonly etcdDirectories: readonly string[];

@@ -5,12 +5,12 @@ import { ConfigError } from "../../base/configError.ts";
 import { jwtMethods } from "../../base/jwtMethods.ts";
 import { parseDuration } from "../../base/time/duration.ts";
 import type { AuthSettings, JwtSettings } from "../../server/settings.ts";
-import type { Settings } from "../settings/settings.ts";
+import type { ServeSettings } from "../settings/settings.ts";
 
 const jwtTtlDefault = "5m";
 
 /** @throws {ConfigError} */
-export function authSettings(settings: Settings): AuthSettings {
+export function authSettings(settings: ServeSettings): AuthSettings {
   const [kind = "", ...options] = settings.text("auth-token").split(",");
   const tokenTtlSec = settings.integer("auth-token-ttl");
   const warn = (text: string): void => void settings.warnings.push(text);

@@ -5,7 +5,7 @@ import { resolve } from "node:path";
 import { ConfigError } from "../../base/configError.ts";
 import { type Container, findMount, isImage } from "../../cluster/container.ts";
 import { isInUse } from "../../storage/directory/dataDir.ts";
-import type { Settings } from "../settings/settings.ts";
+import type { ServeSettings } from "../settings/settings.ts";
 import { resolveDataDir, type ServeConfig } from "./serve.ts";
 
 const volume = "/bitnami/etcd";
@@ -48,7 +48,7 @@ export function checkBitnamiVolume(
 }
 
 export function* bitnamiWarnings(
-  settings: Settings,
+  settings: ServeSettings,
   environment: NodeJS.ProcessEnv,
   exists: (path: string) => boolean = existsSync,
 ): Generator<string> {

@@ -7,10 +7,9 @@ import { type InitialMember, initialMembers } from "../../commandLine/flags/init
 import type { ServerUrl } from "../../commandLine/flags/urls.ts";
 import { isStaged } from "../../restore/inPlace.ts";
 import { etcdDatabaseIn } from "../../storage/directory/dataDir.ts";
-import type { Settings } from "../settings/settings.ts";
+import type { ServeSettings } from "../settings/settings.ts";
 import { type Discovery, readDiscovery } from "./discovery.ts";
 import { checkPeerRules } from "./peerTls.ts";
-import type { SettingSources } from "./sources.ts";
 
 export interface BootstrapFlags {
   /**
@@ -34,22 +33,22 @@ export interface BootstrapFlags {
 interface Place {
   readonly dataDir: string;
   readonly advertised: readonly ServerUrl[];
-  readonly isInUse: SettingSources["isInUse"];
+  readonly isInUse: boolean;
 }
 
 /** @throws {ConfigError} */
-export function bootstrapFlags(settings: Settings, place: Place): BootstrapFlags {
+export function bootstrapFlags(settings: ServeSettings, place: Place): BootstrapFlags {
   const { dataDir, advertised, isInUse } = place;
-  const fromEtcd = settings.text("from-etcd") || undefined;
+  const fromEtcd = settings.optional("from-etcd");
   const isInPlace = fromEtcd !== undefined && isSameDirectory(fromEtcd, dataDir);
   const initialState = settings.choice("initial-cluster-state");
-  if (fromEtcd !== undefined && !isInPlace && initialState === "existing" && !isInUse?.(dataDir)) {
+  if (fromEtcd !== undefined && !isInPlace && initialState === "existing" && !isInUse) {
     throw new ConfigError(
       "--from-etcd requires --initial-cluster-state=new, unless it names the data directory itself: a joining member receives its data from the leader",
     );
   }
 
-  const hasData = isInUse?.(dataDir) || existsSync(etcdDatabaseIn(dataDir)) || isStaged(dataDir);
+  const hasData = isInUse || existsSync(etcdDatabaseIn(dataDir)) || isStaged(dataDir);
   const isJoining = !hasData && initialState === "existing";
   if (!hasData && !isJoining && fromEtcd === undefined && !settings.bool("force-new-cluster")) {
     checkPeerRules(settings, { createsCluster: true });
@@ -57,7 +56,7 @@ export function bootstrapFlags(settings: Settings, place: Place): BootstrapFlags
 
   const start = hasData || (isInPlace && !isJoining) ? laterStart : firstStart;
   return {
-    ...start(settings, settings.text("name"), advertised),
+    ...start(settings, { name: settings.text("name"), advertised }),
     initialState,
     fromEtcd: isJoining ? undefined : fromEtcd,
     isInPlace,
@@ -74,24 +73,25 @@ function isSameDirectory(...paths: readonly [string, string]): boolean {
   return one === other;
 }
 
+type Self = Parameters<typeof initialMembers>[1];
 type Bootstrap = Pick<BootstrapFlags, "initialCluster" | "discovery">;
 
-function firstStart(settings: Settings, name: string, advertised: readonly ServerUrl[]): Bootstrap {
+function firstStart(settings: ServeSettings, self: Self): Bootstrap {
   const discovery = readDiscovery(settings);
   if (discovery.srv || discovery.registry) return { initialCluster: [], discovery };
 
   const initialCluster = settings.isChanged("initial-cluster")
-    ? initialMembers(settings.list("initial-cluster"), { name, advertised })
-    : [{ name, peerUrls: advertised }];
+    ? initialMembers(settings.list("initial-cluster"), self)
+    : [{ name: self.name, peerUrls: self.advertised }];
   return { initialCluster, discovery };
 }
 
-function laterStart(settings: Settings, name: string, advertised: readonly ServerUrl[]): Bootstrap {
+function laterStart(settings: ServeSettings, self: Self): Bootstrap {
   const nothing = { initialCluster: [], discovery: {} };
   if (!settings.isChanged("initial-cluster")) return nothing;
 
   try {
-    const initialCluster = initialMembers(settings.list("initial-cluster"), { name, advertised });
+    const initialCluster = initialMembers(settings.list("initial-cluster"), self);
     return { ...nothing, initialCluster };
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;

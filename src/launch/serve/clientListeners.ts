@@ -5,9 +5,8 @@ import { fileOnlySettings } from "../../commandLine/catalog/serverFlags.ts";
 import { parseServerUrl, type ServerUrl } from "../../commandLine/flags/urls.ts";
 import type { Address } from "../../net/address.ts";
 import type { ClientListeners } from "../../server/host/control.ts";
-import type { Settings } from "../settings/settings.ts";
-import { clientFlags, rulesOf } from "./certificateRules.ts";
-import { checkCertificateRules } from "./checkRules.ts";
+import type { ServeSettings } from "../settings/settings.ts";
+import { checkCertificateRules, clientFlags, rulesOf } from "./certificateRules.ts";
 import { readSites } from "./sharedOptions.ts";
 import { ownValidity, tlsLimits } from "./tlsLimits.ts";
 
@@ -21,7 +20,7 @@ export interface ClientSettings {
 type Listening = NonNullable<ClientListeners["more"]>[number] & { readonly text: string };
 
 /** @throws {ConfigError} if flags contradict each other. */
-export function clientListeners(settings: Settings): ClientSettings {
+export function clientListeners(settings: ServeSettings): ClientSettings {
   const httpUrls = settings.list("listen-client-http-urls");
   const grpcUrls = settings.list("listen-client-urls");
   const serves = httpUrls.length > 0 ? "grpc" : "all";
@@ -65,7 +64,7 @@ export function clientListeners(settings: Settings): ClientSettings {
   };
 }
 
-function readStreamLimit(settings: Settings): Pick<ClientListeners, "streamsMax"> {
+function readStreamLimit(settings: ServeSettings): Pick<ClientListeners, "streamsMax"> {
   const flag = "max-concurrent-streams";
   // As in etcd, 0 means no limit.
   if (!settings.isChanged(flag) || settings.integer(flag) === 0) return {};
@@ -73,7 +72,7 @@ function readStreamLimit(settings: Settings): Pick<ClientListeners, "streamsMax"
 }
 
 /** As in etcd, a value of 0 for either flag disables both. */
-function readKeepAlive(settings: Settings): Pick<ClientListeners, "keepAlive"> {
+function readKeepAlive(settings: ServeSettings): Pick<ClientListeners, "keepAlive"> {
   const flags = ["grpc-keepalive-interval", "grpc-keepalive-timeout"] as const;
   if (!flags.some((flag) => settings.isChanged(flag))) return {};
 
@@ -90,7 +89,7 @@ function listeningAt(flag: string, text: string, serves: Listening["serves"]): L
 }
 
 /** The settings for certificates apply to addresses with TLS. Others cause a warning, as in etcd. */
-function readTls(settings: Settings, listening: readonly Listening[]): ClientListeners["tls"] {
+function readTls(settings: ServeSettings, listening: readonly Listening[]): ClientListeners["tls"] {
   const limits = tlsLimits(settings);
   warnOfPlain(settings, listening);
 
@@ -125,7 +124,7 @@ function readTls(settings: Settings, listening: readonly Listening[]): ClientLis
   };
 }
 
-function warnOfPlain(settings: Settings, listening: readonly Listening[]): void {
+function warnOfPlain(settings: ServeSettings, listening: readonly Listening[]): void {
   const hasCertificate = (["cert-file", "key-file", "auto-tls"] as const).some((it) =>
     settings.isChanged(it),
   );

@@ -1,11 +1,11 @@
 // Decides whether a command line runs one member, or asks for the version or help.
+
+import type { ServeSettings } from "../settings/settings.ts";
 import { flagOfVariable } from "./sources.ts";
 
-/** Arguments and environment for running one member. */
+/** A member to run. */
 export interface ServerCommand {
-  /** Flags of the server. */
-  readonly args: readonly string[];
-  readonly environment: NodeJS.ProcessEnv;
+  readonly settings: ServeSettings;
   /**
    * Set by `init` and `join`, whose messages are for people, not JSON. It is called just before the
    * member is reported as ready, and returns the next steps.
@@ -19,20 +19,20 @@ export interface ServerCommand {
  * A line that starts with a flag is for the server, as with `etcd`. So is an empty line if the
  * environment contains settings, as in a compose file.
  *
- * @returns undefined for other commands.
+ * @returns the server's flags; undefined for other commands.
  */
-export function serverCommand(
+export function serverArguments(
   args: readonly string[],
   environment: NodeJS.ProcessEnv,
-): ServerCommand | undefined {
+): readonly string[] | undefined {
   const [first, ...rest] = args;
-  if (first === "serve") return { args: rest, environment };
+  if (first === "serve") return rest;
 
   const isForServer =
     first === undefined
       ? Object.keys(environment).some((name) => flagOfVariable(name) !== undefined)
       : first.startsWith("-");
-  return isForServer ? { args, environment } : undefined;
+  return isForServer ? args : undefined;
 }
 
 /** Whether the line asks for the version. As in etcd, other flags are ignored then. */

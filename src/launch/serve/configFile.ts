@@ -6,8 +6,9 @@ import { loadYaml } from "../../base/libraries.ts";
 import { decodeText } from "../../base/text/text.ts";
 import { fileFlags, fileOnlySettings, serverFlags } from "../../commandLine/catalog/serverFlags.ts";
 import { nearestFlag } from "../../commandLine/flags/flag.ts";
-import { type FlagName, resolveFlag } from "../../commandLine/flags/flagName.ts";
+import { resolveFlag } from "../../commandLine/flags/serverSyntax.ts";
 import { parseInteger } from "../../commandLine/flags/serverValues.ts";
+import type { ServeFlag } from "../settings/settings.ts";
 import { asksForSomething, findIntendedRule } from "./certificateRules.ts";
 
 /** The settings in a file. */
@@ -25,7 +26,7 @@ export interface FileSettings {
 }
 
 export interface FileSetting {
-  readonly flag: FlagName;
+  readonly flag: ServeFlag;
   /** The key as written in the file, after its group and a dot. */
   readonly key: string;
   /** The value. It is empty if the key has none, and the setting is then ignored. */
@@ -113,7 +114,7 @@ const refusedKeys: Readonly<Record<string, string>> = {
 };
 
 /** The usual key of a flag, after its section and a dot. */
-export function fileKeyOf(flag: FlagName): string {
+export function fileKeyOf(flag: ServeFlag): string {
   for (const [section, keys] of Object.entries(groups)) {
     const key = Object.keys(keys).find((one) => keys[one] === flag);
     if (key !== undefined && section.endsWith("-security")) return `${section}.${key}`;
@@ -132,7 +133,7 @@ export function readConfigFile(path: string, readFile: (path: string) => Uint8Ar
     const replacement = own(refusedKeys, key.toLowerCase());
     if (flag !== undefined) {
       const setting = { flag, key, text: toFlagText(value, flag, `${path}: ${key}`) };
-      const items = fileFlags[flag]?.isAllowList && listNames(setting, value, path);
+      const items = fileFlags[flag].isAllowList && listNames(setting, value, path);
       given.push(items ? { ...setting, items } : setting);
     } else if (replacement !== undefined && !isNothing(value) && !isEmptyList(value)) {
       throw new ConfigError(
@@ -216,7 +217,7 @@ const harmlessKeyPattern =
  * @returns the flag of the rule that an unknown key of a TLS section is written like.
  * @throws {ConfigError} if the meaning of such a key is unknown.
  */
-function findRuleInSection(key: string, path: string): FlagName | undefined {
+function findRuleInSection(key: string, path: string): ServeFlag | undefined {
   if (!key.includes("-transport-security.") || harmlessKeyPattern.test(key)) return undefined;
 
   // The section decides the port.
@@ -291,13 +292,13 @@ function listWrittenKeys(node: unknown, prefix = ""): readonly string[] {
 const lineOf = ({ linePos }: YAMLError): number => linePos?.[0].line ?? 1;
 
 /** @param subject the file and the key, for messages. */
-function toFlagText(value: unknown, flag: FlagName, subject: string): string {
+function toFlagText(value: unknown, flag: ServeFlag, subject: string): string {
   if (isNothing(value)) return "";
   if (Array.isArray(value) && !value.some(isRecord)) return value.join(",");
   if (typeof value !== "string") throw new ConfigError(`${subject} must be one value`);
 
   // A duration without a unit is in nanoseconds, as in Go.
-  const nanoseconds = serverFlags[flag]?.kind === "duration" ? parseInteger(value) : undefined;
+  const nanoseconds = fileFlags[flag].kind === "duration" ? parseInteger(value) : undefined;
   return nanoseconds === undefined ? value : `${nanoseconds}ns`;
 }
 

@@ -4,8 +4,7 @@
 import { ConfigError } from "../../base/configError.ts";
 import type { RegistryAddress } from "../../cluster/registry.ts";
 import type { SrvQuery } from "../../cluster/srvDiscovery.ts";
-import type { FlagName } from "../../commandLine/flags/flagName.ts";
-import type { Settings } from "../settings/settings.ts";
+import type { ServeSettings } from "../settings/settings.ts";
 
 export interface Discovery {
   readonly srv?: Omit<SrvQuery, "self">;
@@ -13,7 +12,7 @@ export interface Discovery {
 }
 
 /** @throws {ConfigError} with etcd's messages. */
-export function readDiscovery(settings: Settings): Discovery {
+export function readDiscovery(settings: ServeSettings): Discovery {
   const registry = readRegistry(settings);
   const domain = settings.text("discovery-srv");
   const ways = [settings.isChanged("initial-cluster"), registry !== undefined, domain !== ""];
@@ -28,7 +27,7 @@ export function readDiscovery(settings: Settings): Discovery {
   return { srv: { domain, serviceName: settings.text("discovery-srv-name") } };
 }
 
-function readRegistry(settings: Settings): RegistryAddress | undefined {
+function readRegistry(settings: ServeSettings): RegistryAddress | undefined {
   const token = settings.text("discovery-token");
   const given = settings.text("discovery-endpoints");
   if (token === "" && given === "") return undefined;
@@ -43,11 +42,10 @@ function readRegistry(settings: Settings): RegistryAddress | undefined {
   return { token, endpoints, tls: readTls(settings), credentials: readCredentials(settings) };
 }
 
-function readTls(settings: Settings): RegistryAddress["tls"] {
-  const file = (flag: FlagName): string | undefined => settings.text(flag) || undefined;
-  const caFile = file("discovery-cacert");
-  const certFile = file("discovery-cert");
-  const keyFile = file("discovery-key");
+function readTls(settings: ServeSettings): RegistryAddress["tls"] {
+  const caFile = settings.optional("discovery-cacert");
+  const certFile = settings.optional("discovery-cert");
+  const keyFile = settings.optional("discovery-key");
   if ((certFile === undefined) !== (keyFile === undefined)) {
     throw new ConfigError("--discovery-cert and --discovery-key must be set together");
   }
@@ -59,7 +57,7 @@ function readTls(settings: Settings): RegistryAddress["tls"] {
 }
 
 /** The user flag may contain the password after a colon. */
-function readCredentials(settings: Settings): RegistryAddress["credentials"] {
+function readCredentials(settings: ServeSettings): RegistryAddress["credentials"] {
   const given = settings.text("discovery-user");
   if (given === "") return undefined;
   const password = settings.text("discovery-password");

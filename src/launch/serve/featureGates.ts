@@ -2,7 +2,7 @@
 
 import { ConfigError } from "../../base/configError.ts";
 import { parseBool } from "../../commandLine/flags/serverValues.ts";
-import type { Settings } from "../settings/settings.ts";
+import type { ServeSettings } from "../settings/settings.ts";
 
 /** Gates without effect here have the reason as their value. */
 const gates: Readonly<Record<string, "served" | string>> = {
@@ -23,7 +23,7 @@ const gates: Readonly<Record<string, "served" | string>> = {
  * @returns the values by name.
  * @throws {ConfigError} for an unknown name, as in etcd.
  */
-export function featureGates(settings: Settings): ReadonlyMap<string, boolean> {
+export function featureGates(settings: ServeSettings): ReadonlyMap<string, boolean> {
   const flag = "feature-gates";
   const given = new Map<string, boolean>();
   for (const part of settings.list(flag)) {

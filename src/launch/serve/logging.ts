@@ -3,7 +3,7 @@
 import { attempt } from "../../base/attempt.ts";
 import { ConfigError } from "../../base/configError.ts";
 import type { LogOutputs, LogRotation, LogTarget } from "../../telemetry/outputs.ts";
-import type { Settings } from "../settings/settings.ts";
+import type { ServeSettings } from "../settings/settings.ts";
 import { isRecord } from "./configFile.ts";
 
 /** systemd writes stderr to its journal. */
@@ -21,7 +21,7 @@ export const isStream = (name: string): boolean => Object.hasOwn(streams, name);
 /** The megabytes that a `maxsize` of 0 stands for in lumberjack, etcd's rotation library. */
 const maxsizeDefault = 100;
 
-export function logOutputs(settings: Settings): LogOutputs {
+export function logOutputs(settings: ServeSettings): LogOutputs {
   const names = settings.list("log-outputs");
   if (names.length > 1 && names.includes("default")) {
     throw new ConfigError('multi logoutput for "default" is not supported yet');
@@ -43,19 +43,17 @@ export function logOutputs(settings: Settings): LogOutputs {
  * Selects the log of `quorlet dev` if the log goes only to a terminal, and the user has chosen no
  * format.
  */
-export function preferTextAtTerminal(settings: Settings): void {
+export function preferTextAtTerminal(settings: ServeSettings): ServeSettings {
   const isTerminal = logOutputs(settings).targets.every(
     (target) => "stream" in target && process[target.stream].isTTY,
   );
-  if (!isTerminal || settings.isSet("log-format")) return;
+  if (!isTerminal || settings.isSet("log-format")) return settings;
 
-  settings.set("log-format", { text: "console", source: "--log-format" });
-  if (!settings.isSet("log-level")) {
-    settings.set("log-level", { text: "warn", source: "--log-level" });
-  }
+  const level = settings.optional("log-level") ?? "warn";
+  return settings.with("log-format", "console").with("log-level", level);
 }
 
-function readRotation(settings: Settings): LogRotation {
+function readRotation(settings: ServeSettings): LogRotation {
   const flag = "log-rotation-config-json";
   const given: unknown = attempt(() => JSON.parse(settings.text(flag)));
   if (!isRecord(given)) throw settings.invalid(flag, "a JSON object");

@@ -1,20 +1,21 @@
 // etcd's --peer-… flags for TLS between members.
 
 import { ConfigError } from "../../base/configError.ts";
-import type { FlagName } from "../../commandLine/flags/flagName.ts";
 import type { ServerUrl } from "../../commandLine/flags/urls.ts";
 import { addressText } from "../../net/address.ts";
 import type { MeshEndpoint } from "../../server/host/control.ts";
-import type { Settings } from "../settings/settings.ts";
-import { peerFlags, rulesOf } from "./certificateRules.ts";
-import { checkCertificateRules } from "./checkRules.ts";
+import type { ServeFlag, ServeSettings } from "../settings/settings.ts";
+import { checkCertificateRules, peerFlags, rulesOf } from "./certificateRules.ts";
 import { ownValidity, tlsLimits } from "./tlsLimits.ts";
 
 /**
  * @returns undefined if no flag is set.
  * @throws {ConfigError} with etcd's messages.
  */
-export function readPeerTls(settings: Settings, listen: readonly ServerUrl[]): MeshEndpoint["tls"] {
+export function readPeerTls(
+  settings: ServeSettings,
+  listen: readonly ServerUrl[],
+): MeshEndpoint["tls"] {
   const tls = readFlags(settings, listen);
   checkPeerRules(settings, { createsCluster: false });
   return tls;
@@ -22,12 +23,11 @@ export function readPeerTls(settings: Settings, listen: readonly ServerUrl[]): M
 
 /** @throws {ConfigError} if a rule for peer certificates would apply to no connection. */
 export function checkPeerRules(
-  settings: Settings,
+  settings: ServeSettings,
   { createsCluster }: { readonly createsCluster: boolean },
 ): void {
   // While a cluster moves to TLS, only its member list has the https URLs. A new one has no list.
-  const hasCertificate =
-    settings.isSet("peer-cert-file") || settings.isSet("peer-client-cert-file");
+  const hasCertificate = settings.firstSet("peer-cert-file", "peer-client-cert-file") !== undefined;
   checkCertificateRules(settings, peerFlags, {
     listensWithTls: settings.hasTlsUrl("listen-peer-urls"),
     dialsWithTls:
@@ -37,10 +37,9 @@ export function checkPeerRules(
   });
 }
 
-function readFlags(settings: Settings, listen: readonly ServerUrl[]): MeshEndpoint["tls"] {
+function readFlags(settings: ServeSettings, listen: readonly ServerUrl[]): MeshEndpoint["tls"] {
   const limits = tlsLimits(settings);
-  const text = (flag: FlagName): string | undefined => settings.text(flag) || undefined;
-  const pair = bothOrNone(text("peer-cert-file"), text("peer-key-file"));
+  const pair = bothOrNone(settings, "peer-cert-file", "peer-key-file");
   const secure = listen.find(({ isTls }) => isTls);
   warnOfPlain(settings, listen);
 
@@ -54,14 +53,14 @@ function readFlags(settings: Settings, listen: readonly ServerUrl[]): MeshEndpoi
     );
   }
 
-  const client = bothOrNone(text("peer-client-cert-file"), text("peer-client-key-file"));
+  const client = bothOrNone(settings, "peer-client-cert-file", "peer-client-key-file");
   const found = {
     ...pair,
     clientCertFile: client.certFile,
     clientKeyFile: client.keyFile,
-    trustedCaFile: text("peer-trusted-ca-file"),
+    trustedCaFile: settings.optional("peer-trusted-ca-file"),
     clientCertAuth: settings.bool("peer-client-cert-auth") || undefined,
-    crlFile: text("peer-crl-file"),
+    crlFile: settings.optional("peer-crl-file"),
     allowedCn: settings.names("peer-cert-allowed-cn"),
     allowedHostname: settings.names("peer-cert-allowed-hostname"),
   };
@@ -83,7 +82,7 @@ function readFlags(settings: Settings, listen: readonly ServerUrl[]): MeshEndpoi
  * Warns about certificates for an address without TLS, as etcd does. This is not an error, since
  * they may be meant for outgoing calls.
  */
-function warnOfPlain(settings: Settings, listen: readonly ServerUrl[]): void {
+function warnOfPlain(settings: ServeSettings, listen: readonly ServerUrl[]): void {
   const tlsFlags = [peerFlags.certFile, ...rulesOf(peerFlags), peerFlags.autoTls];
   const flags = tlsFlags.filter((it) => settings.isChanged(it));
   if (flags.length === 0) return;
@@ -94,7 +93,8 @@ function warnOfPlain(settings: Settings, listen: readonly ServerUrl[]): void {
   }
 }
 
-function bothOrNone(certFile: string | undefined, keyFile: string | undefined) {
+function bothOrNone(settings: ServeSettings, ...flags: readonly [ServeFlag, ServeFlag]) {
+  const [certFile, keyFile] = flags.map((flag) => settings.optional(flag));
   if ((certFile === undefined) !== (keyFile === undefined)) {
     throw new ConfigError(
       `KeyFile and CertFile must both be present[key: ${keyFile ?? ""}, cert: ${certFile ?? ""}]`,

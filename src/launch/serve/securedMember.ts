@@ -23,10 +23,10 @@ import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import { RepeatedWarning } from "../../telemetry/repeatedWarning.ts";
 import { printError, printWarning } from "../output/print.ts";
 import { reporter } from "../output/reporter.ts";
-import type { Settings } from "../settings/settings.ts";
+import type { ServeSettings } from "../settings/settings.ts";
 import { derivedConfig, derivedConfigWarning } from "./derivedConfig.ts";
 import type { ServeConfig } from "./serve.ts";
-import { applyStoredSettings } from "./storedSettings.ts";
+import { withStoredSettings } from "./storedSettings.ts";
 
 const promotionPollMs = 250;
 /** Requests to a member that is starting or stopping may fail for this long without a warning. */
@@ -50,8 +50,11 @@ export class SecuredMember {
     this.planned = planned;
   }
 
-  /** Adds the stored settings to `settings`. Never creates a cluster in place of a lost one. */
-  static async open(dataDir: string, settings: Settings): Promise<SecuredMember> {
+  /** Also returns the settings with the stored ones. Never creates a cluster in place of a lost one. */
+  static async open(
+    dataDir: string,
+    current: ServeSettings,
+  ): Promise<{ readonly secured: SecuredMember; readonly settings: ServeSettings }> {
     const local = new LocalMember(dataDir);
     const action = await local.actionFor("serve");
     const record = await local.record();
@@ -66,13 +69,13 @@ export class SecuredMember {
     if (config === undefined) {
       if (contents.kind === "empty") throw incomplete;
       config = await derivedConfig(local, contents.marker);
-      settings.warnings.push(derivedConfigWarning(dataDir, config, contents.marker));
+      current.warnings.push(derivedConfigWarning(dataDir, config, contents.marker));
     }
 
-    applyStoredSettings(settings, config.flags, local);
+    const settings = withStoredSettings(current, config.flags, local);
     if (settings.bool("force-new-cluster")) checkOwnAddress(settings, config);
     if (planned !== undefined && settings.isSet("from-etcd")) throw incomplete;
-    return new SecuredMember(local, config, planned);
+    return { secured: new SecuredMember(local, config, planned), settings };
   }
 
   /** Locks the keys and issues the member's certificates. */
@@ -179,7 +182,7 @@ export class SecuredMember {
 /**
  * A copy that only listens elsewhere would still send its clients and new members to the original.
  */
-function checkOwnAddress(settings: Settings, { flags }: MemberConfig): void {
+function checkOwnAddress(settings: ServeSettings, { flags }: MemberConfig): void {
   const flag = "listen-peer-urls";
   const stored = splitCommaList(flags[flag] ?? "");
   const current = settings.list(flag);

@@ -3,7 +3,6 @@
 import { ConfigError } from "../../base/configError.ts";
 import type { SoloOptions } from "../../cluster/solo.ts";
 import { electionMsMax } from "../../commandLine/catalog/serverFlags.ts";
-import type { FlagName } from "../../commandLine/flags/flagName.ts";
 import {
   isWildcardUrl,
   parseServerUrl,
@@ -16,8 +15,7 @@ import { isTunnelUrl } from "../../net/tunnelUrl.ts";
 import { type AccessLogSettings, serverSettings } from "../../server/settings.ts";
 import type { StoreEngine } from "../../storage/engineNames.ts";
 import type { LogOutputs } from "../../telemetry/outputs.ts";
-import { readHttpProxy } from "../settings/httpProxy.ts";
-import type { Settings } from "../settings/settings.ts";
+import type { ServeFlag, ServeSettings } from "../settings/settings.ts";
 import { authSettings } from "./auth.ts";
 import { type BootstrapFlags, bootstrapFlags } from "./bootstrapFlags.ts";
 import { type ClientSettings, clientListeners } from "./clientListeners.ts";
@@ -25,7 +23,6 @@ import { featureGates } from "./featureGates.ts";
 import { logOutputs } from "./logging.ts";
 import { readPeerTls } from "./peerTls.ts";
 import { initialRetentionMin, sharedOptions } from "./sharedOptions.ts";
-import { gatherSettings, type SettingSources } from "./sources.ts";
 import { readTracing } from "./tracing.ts";
 
 /** Options that are passed to the member unchanged. */
@@ -43,22 +40,29 @@ export interface ServeConfig extends MemberOptions, BootstrapFlags {
   readonly warnings: readonly string[];
 }
 
-export const resolveDataDir = (settings: Settings): string =>
-  settings.isSet("data-dir") ? settings.text("data-dir") : `${settings.text("name")}.etcd`;
+interface Surroundings {
+  readonly environment: NodeJS.ProcessEnv;
+  /** Whether the directory contains the data of a member. By default, none does. */
+  readonly isInUse?: (dataDir: string) => boolean;
+  /** Whether the directory of `init` or `join` has added its settings. */
+  readonly isEnrolled?: boolean;
+}
+
+export const resolveDataDir = (settings: ServeSettings): string =>
+  settings.optional("data-dir") ?? `${settings.text("name")}.etcd`;
 
 /** @throws {ConfigError} with one line and etcd's exit code. */
-export function serveConfig(
-  sources: SettingSources,
-  settings: Settings = gatherSettings(sources),
-): ServeConfig {
+export function serveConfig(settings: ServeSettings, surroundings: Surroundings): ServeConfig {
+  const { environment, isEnrolled = false } = surroundings;
   checkPlacement(settings);
 
   const name = settings.text("name");
   const listenPeers = urls(settings, "listen-peer-urls");
   const clients = clientListeners(settings);
-  const advertisePeerUrls = advertisedPeers(settings);
+  const advertisePeerUrls = advertisedPeers(settings, isEnrolled);
   const dataDir = resolveDataDir(settings);
-  const { walDir, storeEngine, ...shared } = sharedOptions(settings);
+  const isInUse = surroundings.isInUse?.(dataDir) === true;
+  const { walDir, storeEngine, ...shared } = sharedOptions(settings, settings.bool("debug"));
   const log = logOutputs(settings);
 
   return Object.freeze({
@@ -71,13 +75,24 @@ export function serveConfig(
     peerTls: readPeerTls(settings, listenPeers),
     advertisePeerUrls,
     advertiseClientUrls: advertisedClients(settings, clients.urls),
-    ...bootstrapFlags(settings, {
-      dataDir,
-      advertised: advertisePeerUrls,
-      isInUse: sources.isInUse,
-    }),
+    ...bootstrapFlags(settings, { dataDir, advertised: advertisePeerUrls, isInUse }),
     forceAlone: settings.bool("force-new-cluster"),
-    settings: serverSettings(...settings.declared(), shared, {
+    settings: serverSettings(shared, {
+      electsEarly: settings.bool("initial-election-tick-advance"),
+      changePolicy: {
+        strict: settings.bool("strict-reconfig-check"),
+        learnersMax: settings.integer("max-learners"),
+        promoteLearners: settings.bool("promote-learners"),
+      },
+      slowMs: {
+        apply: settings.durationMs("warning-apply-duration"),
+        request: settings.durationMs("warning-unary-request-duration"),
+      },
+      placement: {
+        leaderPriority: settings.integer("leader-priority"),
+        readReplica: settings.bool("read-replica"),
+        arbiter: settings.bool("arbiter"),
+      },
       timing: readTiming(settings),
       compaction: {
         snapshotEntries: settings.integerOrDefault("snapshot-count"),
@@ -90,11 +105,11 @@ export function serveConfig(
         quota: settings.isSet("quota-backend-bytes") && !Number.isFinite(readQuota(settings).bytes),
         autoCompaction: settings.isSet("auto-compaction-retention") && !shared.autoCompaction,
       },
-      initialRetentionMin: settings.isEnrolled ? initialRetentionMin(settings) : "",
+      initialRetentionMin: isEnrolled ? initialRetentionMin(settings) : "",
       auth: authSettings(settings),
       accessLog: accessLog(settings),
-      userLimitsFile: settings.text("user-limits-file") || undefined,
-      proxy: readHttpProxy(settings, sources.environment),
+      userLimitsFile: settings.optional("user-limits-file"),
+      proxy: settings.proxy("http-proxy", environment),
       coldStore: settings.choice("cold-store"),
       tracing: readTracing(settings),
       metrics: settings.text("metrics") === "extensive" ? "extensive" : "basic",
@@ -106,7 +121,7 @@ export function serveConfig(
   });
 }
 
-function accessLog(settings: Settings): AccessLogSettings | undefined {
+function accessLog(settings: ServeSettings): AccessLogSettings | undefined {
   const to = settings.text("access-log");
   const hasReads = settings.bool("access-log-reads");
   if (to !== "") return { to, hasReads };
@@ -114,18 +129,18 @@ function accessLog(settings: Settings): AccessLogSettings | undefined {
   return undefined;
 }
 
-function urls(settings: Settings, flag: FlagName): readonly ServerUrl[] {
+function urls(settings: ServeSettings, flag: ServeFlag<{ kind: "list" }>): readonly ServerUrl[] {
   const found = settings.list(flag).map((text) => parseServerUrl(flag, text));
   if (found.length === 0) throw new ConfigError(`--${flag} must contain a URL`);
   return found;
 }
 
-function advertisedPeers(settings: Settings): readonly ServerUrl[] {
+function advertisedPeers(settings: ServeSettings, isEnrolled: boolean): readonly ServerUrl[] {
   const flag = "initial-advertise-peer-urls";
   const found = urls(settings, flag);
 
   // Only the directories of init and join guarantee mutual TLS on both ports.
-  if (urlTexts(found).some(isTunnelUrl) && !settings.isEnrolled) {
+  if (urlTexts(found).some(isTunnelUrl) && !isEnrolled) {
     throw new ConfigError(
       `--${flag}: only a member of init or join can have a tunnel: use their flag --tunnel`,
     );
@@ -139,7 +154,7 @@ function advertisedPeers(settings: Settings): readonly ServerUrl[] {
  * The configured URLs, by default the listening ones. If a flag or variable sets the listening
  * URLs, it must also set these, as in etcd.
  */
-function advertisedClients(settings: Settings, listen: readonly string[]): readonly string[] {
+function advertisedClients(settings: ServeSettings, listen: readonly string[]): readonly string[] {
   const flag = "advertise-client-urls";
   const isListeningSet = settings.isChanged("listen-client-urls") && !settings.isSet("config-file");
   if (!settings.isSet(flag) && isListeningSet) {
@@ -157,13 +172,13 @@ function advertisedClients(settings: Settings, listen: readonly string[]): reado
  * Warns about addresses that other hosts cannot reach. They work for a single member and for
  * members on one host, so they are not an error.
  */
-function warnOfWildcards(settings: Settings, flag: FlagName, found: readonly string[]): void {
+function warnOfWildcards(settings: ServeSettings, flag: ServeFlag, found: readonly string[]): void {
   for (const url of found.filter(isWildcardUrl)) {
     settings.warnings.push(`--${flag}: other hosts cannot connect to ${url}`);
   }
 }
 
-function readTiming(settings: Settings): MemberTiming {
+function readTiming(settings: ServeSettings): MemberTiming {
   const tickMs = settings.integer("heartbeat-interval");
   const electionMs = settings.integer("election-timeout");
   if (5 * tickMs > electionMs) {
@@ -180,9 +195,9 @@ function readTiming(settings: Settings): MemberTiming {
   return { tickMs, electionTicks: Math.floor(electionMs / tickMs), heartbeatTicks: 1 };
 }
 
-function readDataChecks(settings: Settings): DataCheckSettings {
+function readDataChecks(settings: ServeSettings): DataCheckSettings {
   const gates = featureGates(settings);
-  const isOn = (flag: FlagName, gate: string): boolean =>
+  const isOn = (flag: ServeFlag<{ kind: "bool" }>, gate: string): boolean =>
     settings.isSet(flag) ? settings.bool(flag) : gates.get(gate) === true;
   return {
     atStart: isOn("initial-corrupt-check", "InitialCorruptCheck"),
@@ -197,13 +212,13 @@ function readDataChecks(settings: Settings): DataCheckSettings {
  * Unlike in etcd, the default is no quota. A store may exceed etcd's 2 GiB, and a default quota
  * would stop its writes. The free disk space and the memory budget limit it instead.
  */
-function readQuota(settings: Settings): QuotaSettings {
+function readQuota(settings: ServeSettings): QuotaSettings {
   const bytes = settings.integer("quota-backend-bytes");
   const alarm = settings.choice("quota-alarm");
   return { bytes: bytes > 0 ? bytes : Number.POSITIVE_INFINITY, isManual: alarm === "manual" };
 }
 
-function checkPlacement(settings: Settings): void {
+function checkPlacement(settings: ServeSettings): void {
   if (!settings.bool("arbiter")) return;
   if (settings.integer("leader-priority") > 0) {
     throw settings.invalid("leader-priority", "0 on an arbiter, which avoids leadership");

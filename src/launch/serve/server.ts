@@ -1,9 +1,8 @@
 // The command `serve`: starts one member, prints its state and stops it in order.
 
-import { readFileSync } from "node:fs";
 import { errorMessage } from "../../base/builtins.ts";
 import { orStartError } from "../../base/startError.ts";
-import { isImage, thisContainer } from "../../cluster/container.ts";
+import { isImage, memberOnLoopback, thisContainer } from "../../cluster/container.ts";
 import { hasAllInitialMembers } from "../../cluster/identity.ts";
 import { isSecured } from "../../cluster/securedDirectory.ts";
 import { servingStatus } from "../../cluster/serviceManager.ts";
@@ -14,9 +13,8 @@ import { majorityOf } from "../../raft/quorum.ts";
 import { isInUse } from "../../storage/directory/dataDir.ts";
 import { RotatedFile } from "../../telemetry/logFile.ts";
 import { LogWriter } from "../../telemetry/logWriter.ts";
-import { chooseDirectories, withoutImageDefault } from "../image/directories.ts";
+import { chooseDirectories } from "../image/directories.ts";
 import { withHealthSocket } from "../image/healthSocket.ts";
-import { memberOnLoopback } from "../image/warnings.ts";
 import {
   printAsJson,
   printError,
@@ -25,7 +23,7 @@ import {
   printWarning,
   table,
 } from "../output/print.ts";
-import type { Settings } from "../settings/settings.ts";
+import type { ServeSettings } from "../settings/settings.ts";
 import { withStoredCertificates } from "./autoTls.ts";
 import { bitnamiWarnings, checkBitnamiVolume } from "./bitnami.ts";
 import { bootstrap, type Server } from "./bootstrap.ts";
@@ -35,31 +33,25 @@ import { preferTextAtTerminal } from "./logging.ts";
 import type { SecuredMember } from "./securedMember.ts";
 import { resolveDataDir, type ServeConfig, serveConfig } from "./serve.ts";
 import { printNotice, setUpServerProcess } from "./serverProcess.ts";
-import { gatherSettings } from "./sources.ts";
 
-export async function runServe({
-  finishSetup,
-  beforeStop,
-  ...command
-}: ServerCommand): Promise<void> {
-  const environment = withoutImageDefault(command.environment);
-  const sources = { ...command, environment, readFile: readFileSync, isInUse };
-  const settings = gatherSettings(sources);
+export async function runServe(command: ServerCommand): Promise<void> {
+  const { finishSetup } = command;
+  const environment = process.env;
   const container = isImage(environment) ? thisContainer() : undefined;
   // init and join have already prepared their directory.
-  const isNamed = settings.isSet("data-dir") || finishSetup !== undefined;
-  if (container) await chooseDirectories(settings, container);
-  const secured = await openSecured(settings);
-  if (finishSetup !== undefined) preferTextAtTerminal(settings);
+  const isNamed = command.settings.isSet("data-dir") || finishSetup !== undefined;
+  const placed = container && (await chooseDirectories(command.settings, container));
+  const { secured, settings } = await openSecured(placed ?? command.settings);
 
-  const config = serveConfig(sources, settings);
+  const chosen = finishSetup === undefined ? settings : preferTextAtTerminal(settings);
+  const config = serveConfig(chosen, { environment, isInUse, isEnrolled: secured !== undefined });
   setDefaultProxy(config.settings.proxy);
   checkBitnamiVolume(config, { isNamed, container });
 
   if (config.log.format === "json" && finishSetup === undefined) printAsJson();
   for (const warning of config.warnings) printWarning(warning);
   for (const warning of bitnamiWarnings(settings, environment)) printWarning(warning);
-  if (isImage(environment) && !settings.isSet("listen-client-urls")) printWarning(memberOnLoopback);
+  if (container && !settings.isSet("listen-client-urls")) printWarning(memberOnLoopback);
 
   const server = setUpServerProcess();
   const { signal } = server.shutdown;
@@ -71,11 +63,7 @@ export async function runServe({
   const planned = secured?.planned ?? (await bootstrap(config, server));
   if (planned === undefined) return;
 
-  const { newLogFeed } = logFeeds(config, server);
-  const isForceConfigured =
-    server.manager !== undefined || !settings.isFromFlag("force-new-cluster");
-  const { listeners, peerTls } = await withStoredCertificates(config);
-
+  const log = openLog(config, server);
   const options: SoloOptions = {
     seed: planned.seed,
     self: planned.self,
@@ -84,38 +72,35 @@ export async function runServe({
     storeEngine: config.storeEngine,
 
     listenPeers: config.listenPeers.map(({ address, isTls }) => ({ ...address, isTls })),
-    peerTls,
+    ...(await withStoredCertificates(config)),
     enrollment: prepared?.enrollment,
     listenClient: config.clients.listen,
-    ...(listeners && { listeners }),
     clientUrls: config.advertiseClientUrls,
 
     // A member of `init` or `join` adds its own rules for membership changes to the settings.
     settings: prepared?.settings ?? config.settings,
     forceAlone: config.forceAlone === true,
-    isForceConfigured,
-    ...(newLogFeed && { newLogFeed }),
+    isForceConfigured: server.manager !== undefined || !settings.isFromFlag("force-new-cluster"),
+    ...(log && { newLogFeed: () => log.feed() }),
   };
-  await runSolo({ ...server, secured, finishSetup, beforeStop }, options);
+  await runSolo({ ...server, ...command, secured }, options);
 }
 
 /** Completes the settings if the data directory belongs to `init` or `join`. */
-async function openSecured(settings: Settings): Promise<SecuredMember | undefined> {
+async function openSecured(
+  settings: ServeSettings,
+): Promise<{ readonly secured?: SecuredMember; readonly settings: ServeSettings }> {
   const dataDir = resolveDataDir(settings);
-  if (!(await isSecured(dataDir))) return undefined;
+  if (!(await isSecured(dataDir))) return { settings };
 
-  // The default depends on the name, which the stored settings replace.
-  settings.set("data-dir", { text: dataDir, source: settings.sourceOf("data-dir") });
   const { SecuredMember } = await import("./securedMember.ts");
-  return SecuredMember.open(dataDir, settings);
+  // The default depends on the name, which the stored settings replace.
+  return SecuredMember.open(dataDir, settings.with("data-dir", dataDir));
 }
 
 /** @throws {StartError} if a log file cannot be written. */
-function logFeeds(
-  { log, settings }: ServeConfig,
-  { shutdown }: Server,
-): Pick<SoloOptions, "newLogFeed"> {
-  if (settings.logLevel === "silent") return {};
+function openLog({ log, settings }: ServeConfig, { shutdown }: Server): LogWriter | undefined {
+  if (settings.logLevel === "silent") return undefined;
 
   for (const target of log.targets) {
     if (!("path" in target)) continue;
@@ -128,7 +113,7 @@ function logFeeds(
   process.on("SIGUSR1", () => writer.reopenFiles());
   shutdown.beforeExit = () => writer.stop();
   process.on("exit", () => writer.flush());
-  return { newLogFeed: () => writer.feed() };
+  return writer;
 }
 
 /**
@@ -143,11 +128,7 @@ const leaderWaitMsMax = 5_000;
  */
 const excludedStatus = 78;
 
-interface SoloServer extends Server {
-  readonly secured: SecuredMember | undefined;
-  readonly finishSetup: ServerCommand["finishSetup"];
-  readonly beforeStop: ServerCommand["beforeStop"];
-}
+type SoloServer = Server & ServerCommand & { readonly secured: SecuredMember | undefined };
 
 async function runSolo(server: SoloServer, options: SoloOptions): Promise<void> {
   const { manager, shutdown, secured, finishSetup } = server;

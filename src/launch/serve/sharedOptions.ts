@@ -6,15 +6,17 @@ import { type RequestLimits, requestBytesCeiling } from "../../base/requestLimit
 import type { LogLevel } from "../../base/system.ts";
 import { parseDuration } from "../../base/time/duration.ts";
 import type { ClusterOptions } from "../../cluster/clusterOptions.ts";
+import type { devFlags, fileFlags } from "../../commandLine/catalog/serverFlags.ts";
 import { type AutoCompaction, newClusterRetentionMin } from "../../member/settings.ts";
 import type { Settings } from "../settings/settings.ts";
 
+type SharedSettings = Omit<Settings<typeof fileFlags | typeof devFlags>, "with" | "withLine">;
 type AlwaysSet =
   "requests" | "watchProgressMs" | "leaseReads" | "storeEngine" | "memoryBudgetBytes";
 type SharedOptions = Required<Pick<ClusterOptions, AlwaysSet | "logLevel">> &
   Pick<ClusterOptions, "walDir" | "autoCompaction">;
 
-export function sharedOptions(settings: Settings): SharedOptions {
+export function sharedOptions(settings: SharedSettings, isDebug = false): SharedOptions {
   const autoCompaction = readAutoCompaction(settings);
   return {
     ...(settings.isSet("wal-dir") && { walDir: settings.text("wal-dir") }),
@@ -24,18 +26,20 @@ export function sharedOptions(settings: Settings): SharedOptions {
     leaseReads: settings.bool("lease-reads"),
     storeEngine: settings.choice("store-engine"),
     memoryBudgetBytes: memoryBudget(settings),
-    logLevel: readLogLevel(settings),
+    logLevel: isDebug ? "debug" : readLogLevel(settings),
   };
 }
 
 /** A user who has turned automatic compaction off keeps all history. */
-export const initialRetentionMin = (settings: Settings): string =>
+export const initialRetentionMin = (settings: SharedSettings): string =>
   settings.isSet("auto-compaction-retention") && !readAutoCompaction(settings)
     ? ""
     : newClusterRetentionMin;
 
 /** The web pages and host names that may reach a member over HTTP. */
-export const readSites = (settings: Settings): Pick<ClusterOptions, "cors" | "hostWhitelist"> => ({
+export const readSites = (
+  settings: SharedSettings,
+): Pick<ClusterOptions, "cors" | "hostWhitelist"> => ({
   ...(settings.isChanged("cors") && { cors: settings.list("cors") }),
   ...(settings.isChanged("host-whitelist") && { hostWhitelist: settings.list("host-whitelist") }),
 });
@@ -44,7 +48,7 @@ const hourMs = 3_600_000;
 const nsPerMs = 1_000_000;
 
 /** As in etcd, a duration in revision mode counts as its number of nanoseconds. */
-function readAutoCompaction(settings: Settings): AutoCompaction | undefined {
+function readAutoCompaction(settings: SharedSettings): AutoCompaction | undefined {
   const flag = "auto-compaction-retention";
   const mode = settings.text("auto-compaction-mode");
   const retention = settings.text(flag);
@@ -66,7 +70,7 @@ function readAutoCompaction(settings: Settings): AutoCompaction | undefined {
     : { mode, revisions: count ?? Math.round(ms * nsPerMs) };
 }
 
-function requestLimits(settings: Settings): RequestLimits {
+function requestLimits(settings: SharedSettings): RequestLimits {
   const wantedBytes = settings.integer("max-request-bytes");
   const requestBytesMax = Math.min(wantedBytes, requestBytesCeiling);
   if (requestBytesMax < wantedBytes) {
@@ -78,7 +82,7 @@ function requestLimits(settings: Settings): RequestLimits {
   return { txnOpsMax, requestBytesMax };
 }
 
-function memoryBudget(settings: Settings): number {
+function memoryBudget(settings: SharedSettings): number {
   const bytes = settings.integer("memory-budget-bytes");
   if (bytes === 0 || bytes >= configuredBytesMin) return bytes;
   throw settings.invalid("memory-budget-bytes", `0, or at least ${configuredBytesMin} (128 MiB)`);
@@ -87,7 +91,7 @@ function memoryBudget(settings: Settings): number {
 /** The shortest interval that etcd allows. */
 const watchProgressMsMin = 100;
 
-function watchProgress(settings: Settings): number {
+function watchProgress(settings: SharedSettings): number {
   const flag = "watch-progress-notify-interval";
   const ms = settings.durationMs(flag);
   if (ms >= watchProgressMsMin) return ms;
@@ -97,8 +101,7 @@ function watchProgress(settings: Settings): number {
   return watchProgressMsMin;
 }
 
-function readLogLevel(settings: Settings): LogLevel {
-  if (settings.isChanged("debug")) return "debug";
+function readLogLevel(settings: SharedSettings): LogLevel {
   const level = settings.text("log-level").toLowerCase();
   if (level === "warning") return "warn";
   return /^(d?panic|fatal)$/.test(level) ? "error" : settings.choice("log-level", level);

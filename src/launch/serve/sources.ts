@@ -1,12 +1,13 @@
 // Finds the settings of the server: on the command line, then in ETCD_… variables, then the
 // defaults. As in etcd, a configuration file replaces all other sources. An empty value counts as
 // missing.
+
+import { readFileSync } from "node:fs";
 import { ConfigError } from "../../base/configError.ts";
 import { fileFlags, serverFlags } from "../../commandLine/catalog/serverFlags.ts";
-import { type FlagName, resolveFlag } from "../../commandLine/flags/flagName.ts";
-import { parseLine } from "../../commandLine/flags/serverSyntax.ts";
+import { parseLine, resolveFlag } from "../../commandLine/flags/serverSyntax.ts";
 import { meansDefault } from "../../commandLine/flags/serverValues.ts";
-import { readLine, Settings } from "../settings/settings.ts";
+import { type ServeFlag, type ServeSettings, Settings } from "../settings/settings.ts";
 import {
   asksForSomething,
   clientFlags,
@@ -15,32 +16,37 @@ import {
   peerFlags,
   rulesOf,
 } from "./certificateRules.ts";
-import { fileKeyOf, readConfigFile } from "./configFile.ts";
+import { type FileSettings, fileKeyOf, readConfigFile } from "./configFile.ts";
 
 export interface SettingSources {
   /** Arguments after the command. */
   readonly args: readonly string[];
   readonly environment: NodeJS.ProcessEnv;
   /** @throws if the file does not exist. */
-  readonly readFile: (path: string) => Uint8Array;
-  /** Whether the directory contains the data of a member. By default, none does. */
-  readonly isInUse?: (dataDir: string) => boolean;
+  readonly readFile?: (path: string) => Uint8Array;
 }
 
 /** @throws {ConfigError} for an unknown flag, an unreadable file or an ignored restriction. */
-export function gatherSettings({ args, environment, readFile }: SettingSources): Settings {
-  const settings = new Settings(fileFlags);
-  const line = parseLine(args, serverFlags, (warning) => settings.warnings.push(warning));
-  const variables = findEtcdVariables(environment);
+export function gatherSettings({ args, ...sources }: SettingSources): ServeSettings {
+  const warnings: string[] = [];
+  const line = parseLine(args, serverFlags, (warning) => warnings.push(warning));
+  return mergeSettings(line, sources, warnings);
+}
 
+export function mergeSettings(
+  line: ReadonlyMap<ServeFlag, string>,
+  { environment, readFile = readFileSync }: Omit<SettingSources, "args">,
+  warnings: string[] = [],
+): ServeSettings {
+  const variables = findEtcdVariables(environment);
   const path = line.get("config-file") || environment.ETCD_CONFIG_FILE || "";
+
+  let settings = new Settings(fileFlags, {}, warnings);
   if (path !== "") {
-    settings.set("config-file", { text: path, source: "--config-file" });
-    readFileAt(settings, path, readFile);
+    settings = withFile(settings, path, readConfigFile(path, readFile));
     checkOtherSources(settings, line, variables);
   } else {
-    readEnvironment(settings, variables, line);
-    readLine(settings, line);
+    settings = withVariables(settings, variables, line).withLine(line);
   }
 
   settings.validate();
@@ -49,7 +55,7 @@ export function gatherSettings({ args, environment, readFile }: SettingSources):
 }
 
 /** @throws {ConfigError} for a variable that restricts access in other servers, but not here. */
-function checkUnknownVariables(settings: Settings, variables: readonly Variable[]): void {
+function checkUnknownVariables(settings: ServeSettings, variables: readonly Variable[]): void {
   for (const { name, text, flag } of variables) {
     if (/^ETCD_ROOT_PASSWORD(_FILE)?$/.test(name)) {
       throw new ConfigError(
@@ -63,18 +69,18 @@ function checkUnknownVariables(settings: Settings, variables: readonly Variable[
 }
 
 /** @param source is written like the rule `flag`, which it may have failed to set. */
-function requireRule(settings: Settings, source: string, flag: FlagName | undefined): void {
+function requireRule(settings: ServeSettings, source: string, flag: ServeFlag | undefined): void {
   if (flag !== undefined && !isInForce(settings, flag)) rejectIgnoredRule(settings, source, flag);
 }
 
-function isInForce(settings: Settings, flag: FlagName): boolean {
+function isInForce(settings: ServeSettings, flag: ServeFlag): boolean {
   // Without TLS on the peer port, the other rules apply only to the servers that the member calls.
   const isPlainPeerAuth = flag === peerFlags.certAuth && !settings.hasTlsUrl(peerFlags.listen);
   const enforcers = isPlainPeerAuth ? [flag] : listEnforcers(flag);
   return enforcers.some((one) => settings.isChanged(one));
 }
 
-function rejectIgnoredRule(settings: Settings, source: string, flag: FlagName): never {
+function rejectIgnoredRule(settings: ServeSettings, source: string, flag: ServeFlag): never {
   const isFlag = flag in serverFlags && !settings.isSet("config-file");
   const setting = isFlag ? `--${flag}` : `${fileKeyOf(flag)} in the configuration file`;
   throw new ConfigError(
@@ -83,16 +89,17 @@ function rejectIgnoredRule(settings: Settings, source: string, flag: FlagName): 
 }
 
 /** Whether the settings enforce what a rule with this value asks for. */
-function enforces(settings: Settings, flag: FlagName, text: string): boolean {
-  const definition = settings.flag(flag);
+function enforces(settings: ServeSettings, flag: ServeFlag, text: string): boolean {
+  const definition = fileFlags[flag];
   if (definition.kind === "bool") return isInForce(settings, flag);
   return meansDefault({ ...definition, fallback: settings.text(flag) }, text);
 }
 
-function readFileAt(settings: Settings, path: string, readFile: SettingSources["readFile"]): void {
-  const { given, writtenKeys, misspeltRules, warnings } = readConfigFile(path, readFile);
+function withFile(defaults: ServeSettings, path: string, file: FileSettings): ServeSettings {
+  const { given, writtenKeys, misspeltRules, warnings } = file;
+  let settings = defaults.with("config-file", path);
   for (const { flag, key, text, items } of given) {
-    settings.set(flag, { text, items, source: `${key} in ${path}` });
+    settings = settings.with(flag, text, { items, source: `${key} in ${path}` });
   }
 
   for (const { flag, key, text } of misspeltRules) {
@@ -103,9 +110,10 @@ function readFileAt(settings: Settings, path: string, readFile: SettingSources["
   }
   for (const key of writtenKeys) requireRule(settings, `${key} in ${path}`, findIntendedRule(key));
   settings.warnings.push(...warnings);
+  return settings;
 }
 
-const restrictions: readonly FlagName[] = [
+const restrictions: readonly ServeFlag[] = [
   ...rulesOf(clientFlags),
   ...rulesOf(peerFlags),
   "host-whitelist",
@@ -117,8 +125,8 @@ const restrictions: readonly FlagName[] = [
  * @throws {ConfigError} if that would drop a restriction.
  */
 function checkOtherSources(
-  settings: Settings,
-  line: ReadonlyMap<FlagName, string>,
+  settings: ServeSettings,
+  line: ReadonlyMap<ServeFlag, string>,
   variables: readonly Variable[],
 ): void {
   const flags = [...line].map(([flag, text]) => ({ name: `--${flag}`, text, flag }));
@@ -128,7 +136,7 @@ function checkOtherSources(
     ignored.push(name);
     if (!restrictions.includes(flag) || text === "") continue;
 
-    if (!enforces(settings, flag, text) && !meansDefault(settings.flag(flag), text)) {
+    if (!enforces(settings, flag, text) && !meansDefault(fileFlags[flag], text)) {
       throw new ConfigError(
         `${name} restricts access, but is ignored beside --config-file: move it into the file as ${fileKeyOf(flag)}, or remove it`,
       );
@@ -144,7 +152,7 @@ interface Variable {
   readonly name: string;
   readonly text: string;
   /** The flag that the variable sets, or undefined if etcd has no such setting. */
-  readonly flag: FlagName | undefined;
+  readonly flag: ServeFlag | undefined;
 }
 
 /** Variables that start with ETCD_ and have a value, or whose lack of one causes a warning. */
@@ -159,16 +167,17 @@ function findEtcdVariables(environment: NodeJS.ProcessEnv): readonly Variable[] 
 const variablePattern = /^ETCD_[A-Z0-9_]+$/;
 
 /** @returns undefined for a variable that is not a setting of the server, such as ETCD_PORT. */
-export function flagOfVariable(name: string): FlagName | undefined {
+export function flagOfVariable(name: string): ServeFlag | undefined {
   if (!variablePattern.test(name)) return undefined;
   return resolveFlag(name.slice("ETCD_".length).toLowerCase().replaceAll("_", "-"), serverFlags);
 }
 
-function readEnvironment(
-  settings: Settings,
+function withVariables(
+  defaults: ServeSettings,
   variables: readonly Variable[],
-  line: ReadonlyMap<FlagName, string>,
-): void {
+  line: ReadonlyMap<ServeFlag, string>,
+): ServeSettings {
+  let settings = defaults;
   const others: string[] = [];
   for (const { name, text, flag } of variables) {
     if (flag === undefined) {
@@ -176,7 +185,7 @@ function readEnvironment(
     } else if ((line.get(flag) ?? "") !== "") {
       settings.warnings.push(`--${flag} shadows the variable ${name}`);
     } else {
-      settings.set(flag, { text, source: name });
+      settings = settings.with(flag, text, { source: name });
     }
   }
 
@@ -184,4 +193,5 @@ function readEnvironment(
   if (others.length > 0) {
     settings.warnings.push(`ignoring unrecognized environment variables: ${others.join(", ")}`);
   }
+  return settings;
 }

@@ -4,31 +4,27 @@ import { existsSync, realpathSync } from "node:fs";
 import path from "node:path";
 import { ConfigError } from "../../base/configError.ts";
 import { StartError } from "../../base/startError.ts";
-import { serverFlagGroups, serverFlags } from "../../commandLine/catalog/serverFlags.ts";
-import { type FlagName, flagEntries, flagNames } from "../../commandLine/flags/flagName.ts";
+import { fileFlags, serverFlagGroups, serverFlags } from "../../commandLine/catalog/serverFlags.ts";
+import { flagNames } from "../../commandLine/flags/serverFlag.ts";
 import { parseBool, splitCommaList } from "../../commandLine/flags/serverValues.ts";
 import { parseServerUrl } from "../../commandLine/flags/urls.ts";
 import type { LocalMember } from "../../setup/localMember.ts";
-import type { Flags } from "../../setup/setupRecord.ts";
-import type { Settings } from "../settings/settings.ts";
+import type { ServeFlag, ServeSettings } from "../settings/settings.ts";
 
 /** `--listen-metrics-urls` is absent: those listeners serve no keys. */
-const clientUrlFlags: readonly FlagName[] = [
+const clientUrlFlags = [
   "listen-client-urls",
   "listen-client-http-urls",
   "advertise-client-urls",
-];
-const urlFlags: readonly FlagName[] = [
-  ...clientUrlFlags,
-  "listen-peer-urls",
-  "initial-advertise-peer-urls",
-];
+] as const;
+const urlFlags = [...clientUrlFlags, "listen-peer-urls", "initial-advertise-peer-urls"] as const;
 
 /** Once stored, these change only with another `init` or `join`. */
-const isProtected = (flag: FlagName): boolean =>
+const isProtected = (flag: ServeFlag): boolean =>
   flag === "name" || flag === "initial-advertise-peer-urls" || flag in serverFlagGroups.TLS;
 
-type Values = Readonly<Partial<Record<FlagName, string>>>;
+type Values = Readonly<Partial<Record<ServeFlag, string>>>;
+const entriesOf = (values: Values) => Object.entries(values) as [ServeFlag, string][];
 
 const defaults = {
   // Behind NAT, a member connects from an address that it does not know.
@@ -53,32 +49,39 @@ const tlsFlags = ({ pki }: LocalMember): Values => ({
 });
 
 /** @throws {ConfigError} with the source of the rejected setting. */
-export function applyStoredSettings(settings: Settings, stored: Flags, local: LocalMember): void {
+export function withStoredSettings(
+  current: ServeSettings,
+  stored: Values,
+  local: LocalMember,
+): ServeSettings {
+  let settings = current;
   const file = local.pki.file("member.json");
-  const reject = (flag: FlagName, reason: string, value = settings.text(flag)): never => {
+  const reject = (flag: ServeFlag, reason: string, value = settings.text(flag)): never => {
     throw new ConfigError(`invalid value "${value}" for ${settings.sourceOf(flag)}: ${reason}`);
   };
   const requirement = `the member in ${local.dataDir} requires mutual TLS`;
 
-  settings.isEnrolled = true;
-  const fixed = tlsFlags(local);
-  for (const [flag, text] of flagEntries(fixed)) {
+  for (const [flag, text] of entriesOf(tlsFlags(local))) {
     if (contradicts(settings, flag, text)) {
       reject(flag, `${requirement} with its own certificates; remove this setting`);
     }
-    settings.set(flag, { text, source: `${flag} in ${file}`, isImplied: !settings.isSet(flag) });
+    const isImplied = !settings.isSet(flag);
+    settings = settings.with(flag, text, { source: `${flag} in ${file}`, isImplied });
   }
 
   const given = flagNames(stored).filter((flag) => settings.isSet(flag));
-  for (const [flag, text] of flagEntries({ ...defaults, ...stored })) {
+  for (const [flag, text] of entriesOf({ ...defaults, ...stored })) {
     // A setting of a later release may be a restriction.
     if (!(flag in serverFlags)) throw new StartError(`${file} has the unknown setting ${flag}`);
-    if (!settings.isSet(flag)) settings.set(flag, { text, source: `${flag} in ${file}` });
+    if (settings.isSet(flag)) continue;
+    settings = settings.with(flag, text, { source: `${flag} in ${file}` });
   }
 
   for (const flag of urlFlags) {
     // Only `init` and `join` can add a client URL without TLS.
-    const allowed = clientUrlFlags.includes(flag) ? splitCommaList(stored[flag] ?? "") : [];
+    const allowed = clientUrlFlags.some((one) => one === flag)
+      ? splitCommaList(stored[flag] ?? "")
+      : [];
     for (const url of settings.list(flag).filter((one) => !parseServerUrl(flag, one).isTls)) {
       if (!allowed.includes(url)) {
         reject(flag, `${requirement}, so the URL must start with https://`, url);
@@ -97,12 +100,14 @@ export function applyStoredSettings(settings: Settings, stored: Flags, local: Lo
       `the member in ${local.dataDir} was set up with "${stored[flag]}", which only init or join can change; remove this setting`,
     );
   }
+  return settings;
 }
 
-function contradicts(settings: Settings, flag: FlagName, text: string): boolean {
+function contradicts(settings: ServeSettings, flag: ServeFlag, text: string): boolean {
   if (!settings.isSet(flag)) return false;
-  if (settings.flag(flag).kind === "bool") return settings.bool(flag) !== parseBool(text);
-  if (settings.flag(flag).isPath) return realPath(settings.text(flag)) !== realPath(text);
+  const { kind, isPath } = fileFlags[flag];
+  if (kind === "bool") return parseBool(settings.text(flag)) !== parseBool(text);
+  if (isPath) return realPath(settings.text(flag)) !== realPath(text);
   return settings.text(flag) !== text;
 }
 

@@ -2,9 +2,8 @@
 
 import { isRangeError } from "../../base/builtins.ts";
 import { ConfigError } from "../../base/configError.ts";
-import type { FlagName } from "../../commandLine/flags/flagName.ts";
 import { opensslCiphers, type TlsLimits, type TlsVersion } from "../../server/tls/cipherSuites.ts";
-import type { Settings } from "../settings/settings.ts";
+import type { ServeFlag, ServeSettings } from "../settings/settings.ts";
 
 const versions: ReadonlyMap<string, TlsVersion> = new Map([
   ["TLS1.2", "TLSv1.2"],
@@ -15,7 +14,7 @@ const versions: ReadonlyMap<string, TlsVersion> = new Map([
  * Checks the flags even if no address uses TLS, as in etcd.
  * @throws {ConfigError} with etcd's messages.
  */
-export function tlsLimits(settings: Settings): TlsLimits {
+export function tlsLimits(settings: ServeSettings): TlsLimits {
   const minVersion = readVersion(settings, "tls-min-version");
   const maxVersion = readVersion(settings, "tls-max-version");
   const cipherSuites = settings.list("cipher-suites");
@@ -51,7 +50,7 @@ function checkCiphers(names: readonly string[]): void {
   }
 }
 
-function readVersion(settings: Settings, flag: FlagName): TlsVersion | undefined {
+function readVersion(settings: ServeSettings, flag: ServeFlag): TlsVersion | undefined {
   const text = settings.text(flag);
   if (text === "") return undefined;
 
@@ -65,7 +64,7 @@ function readVersion(settings: Settings, flag: FlagName): TlsVersion | undefined
 }
 
 /** Validity of certificates that a member creates. */
-export function ownValidity(settings: Settings): { readonly validYears?: number } {
+export function ownValidity(settings: ServeSettings): { readonly validYears?: number } {
   const flag = "self-signed-cert-validity";
   if (!settings.isChanged(flag)) return {};
   return { validYears: settings.integer(flag) };

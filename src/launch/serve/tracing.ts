@@ -2,9 +2,9 @@
 
 import { parseAddress } from "../../net/address.ts";
 import type { TracingSettings } from "../../server/settings.ts";
-import type { Settings } from "../settings/settings.ts";
+import type { ServeSettings } from "../settings/settings.ts";
 
-export function readTracing(settings: Settings): TracingSettings | undefined {
+export function readTracing(settings: ServeSettings): TracingSettings | undefined {
   if (!settings.bool("enable-distributed-tracing")) return undefined;
 
   const samplesPerMillion = settings.integer("distributed-tracing-sampling-rate", [0, 1_000_000]);

@@ -9,8 +9,7 @@ import type { RotationStatus, Unconfirmed } from "../../server/enrollment/trustC
 import type { LocalMember } from "../../setup/localMember.ts";
 import { isFinal } from "../../setup/request.ts";
 import { printInfo, printWarning } from "../output/print.ts";
-import type { Settings } from "../settings/settings.ts";
-import { lifetimeMs } from "./setupLine.ts";
+import type { SetupLine } from "./setupLine.ts";
 
 const pollMs = 250;
 
@@ -33,15 +32,15 @@ async function fetchStatus(local: LocalMember, request: Json = {}): Promise<Rota
 const isDue = ({ phase, overlapEndsMs }: RotationStatus): boolean =>
   phase === Phase.overlap && Number(overlapEndsMs) <= Date.now();
 
-export async function rotateAuthorities(local: LocalMember, settings: Settings): Promise<void> {
-  const overlapMs = lifetimeMs(settings, "overlap", 0);
-  const deadlineMs = performance.now() + lifetimeMs(settings, "timeout");
+export async function rotateAuthorities(local: LocalMember, line: SetupLine<"ca">): Promise<void> {
+  const overlapMs = line.settings.lifetimeMs("overlap", 0);
+  const deadlineMs = performance.now() + line.settings.lifetimeMs("timeout");
 
   // This member may have missed the end of the last rotation.
   let status = await fetchStatus(local, { needsMajority: true });
   if (status.phase === Phase.overlap) {
     // Repeating the command of an interrupted rotation is not an error.
-    const hasOtherOverlap = settings.isSet("overlap") && overlapMs !== status.overlapMs;
+    const hasOtherOverlap = line.settings.isSet("overlap") && overlapMs !== status.overlapMs;
     if (status.isExposed || hasOtherOverlap || isDue(status)) {
       throw new StartError(`the last rotation is not finished.\n${describe(local, status)}`);
     }

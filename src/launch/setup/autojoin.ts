@@ -2,8 +2,7 @@
 // cluster, and then runs `join` or `init` (docs/guide/containers.md).
 import { setTimeout as sleep } from "node:timers/promises";
 import { exitOnSignal } from "../../cluster/shutdownSignals.ts";
-import { recoveryVariables } from "../../commandLine/catalog/recoveryFlags.ts";
-import { setupCommands } from "../../commandLine/catalog/setupCommands.ts";
+import { flagsOfCommand } from "../../commandLine/catalog/commandFlags.ts";
 import { usageError } from "../../commandLine/flags/serverSyntax.ts";
 import { errorReason } from "../../pki/protocol.ts";
 import { exportBundle } from "../../setup/authorityBundle.ts";
@@ -18,22 +17,23 @@ import { RepeatedWarning } from "../../telemetry/repeatedWarning.ts";
 import { printInfo, printWarning } from "../output/print.ts";
 import { reporter } from "../output/reporter.ts";
 import type { ServerCommand } from "../serve/command.ts";
+import { Settings } from "../settings/settings.ts";
 import { readGroup } from "./groupFlags.ts";
 import { initMember, joinMember, validateFlags } from "./member.ts";
-import { prepareProductionWhenReady, wantsProduction } from "./production.ts";
+import { prepareProductionWhenReady } from "./production.ts";
 import { autojoinRecovery } from "./recoveryRequest.ts";
-import { parseSetupLine, type SetupLine } from "./setupLine.ts";
+import type { SetupLine } from "./setupLine.ts";
+
+type Line = SetupLine<"autojoin">;
 
 const retryMs = 1_000;
 
-export async function autojoinMember(local: LocalMember, line: SetupLine): Promise<ServerCommand> {
+export async function autojoinMember(local: LocalMember, line: Line): Promise<ServerCommand> {
   const { settings } = line;
   const group = readGroup(settings);
   // Invalid flags must be reported before the wait for other members.
-  const { peerUrls } = validateFlags(local, line).member.urls;
-  const conflict = (["wal-dir", "force-new-cluster", "arbiter"] as const).find((flag) =>
-    settings.isSet(flag),
-  );
+  const { peerUrls } = validateFlags(local, asLineOf("init", line)).member.urls;
+  const conflict = settings.firstSet("wal-dir", "force-new-cluster", "arbiter");
   if (conflict !== undefined) {
     throw usageError(`${settings.sourceOf(conflict)} cannot be used with autojoin`);
   }
@@ -45,7 +45,7 @@ export async function autojoinMember(local: LocalMember, line: SetupLine): Promi
 
   const recovery = group.ordinal === 0 ? autojoinRecovery(line, process.env) : undefined;
   // Only member 0 applies --production, so that no two members make the same change at once.
-  const isProduction = wantsProduction(line) && group.ordinal === 0;
+  const isProduction = settings.bool("production") && group.ordinal === 0;
   const container = { local, group, recovery, reporter };
   await checkNotMoved(container, peerUrls, settings.text("move-from"));
 
@@ -64,24 +64,22 @@ export async function autojoinMember(local: LocalMember, line: SetupLine): Promi
     return { ...listed, token: await currentToken() };
   });
 
-  const { args, environment } = await prepare(container, line);
+  const command = await prepare(container, line);
   isPrepared = true;
   void resizer.run();
   if (isProduction) void prepareProductionWhenReady(local);
-  return { args, environment, beforeStop: () => resizer.beforeStop() };
+  return { settings: command.settings, beforeStop: () => resizer.beforeStop() };
 }
 
-async function prepare(container: Container, line: SetupLine): Promise<ServerCommand> {
+/** The flags that only the other command has get their defaults. */
+function asLineOf<Word extends "init" | "join">(word: Word, line: Line): SetupLine<Word> {
+  const settings = new Settings(flagsOfCommand(word), line.settings.given);
+  return { ...line, word, settings } as unknown as SetupLine<Word>;
+}
+
+async function prepare(container: Container, line: Line): Promise<ServerCommand> {
   const { local, group, recovery } = container;
   const { platform } = group;
-  const buildLine = (name: "init" | "join", more: readonly string[] = []): SetupLine => {
-    const isAutojoinOnly = (flag: string): boolean =>
-      flag in recoveryVariables ||
-      (flag in setupCommands.autojoin.flags && !(flag in setupCommands[name].flags));
-    const flags = [...line.given].filter(([flag]) => !isAutojoinOnly(flag));
-    const args = flags.map(([flag, text]) => `--${flag}=${text}`);
-    return parseSetupLine(name, [...args, ...more], process.env);
-  };
 
   // Waiting cannot repair a volume that is damaged or has a newer format.
   await readContainerState(local);
@@ -90,7 +88,7 @@ async function prepare(container: Container, line: SetupLine): Promise<ServerCom
   const step = await retry(() => nextStep(container));
   if (step.kind === "restart") {
     if (recovery) printInfo("This member has data, so --from-backup is not used.");
-    return joinMember(local, buildLine("join"));
+    return joinMember(local, asLineOf("join", line));
   }
 
   if (step.kind === "join") {
@@ -98,13 +96,14 @@ async function prepare(container: Container, line: SetupLine): Promise<ServerCom
     if (local.hasRecord) await local.update({ historyId: undefined });
     const lost = group.membersIn(step.listed).find(({ ordinal }) => ordinal === group.ordinal);
     printInfo(lost ? `Replacing the lost member ${lost.id}.` : "Joining the cluster.");
-    const replace = lost ? [`--replace=${lost.id}`] : [];
-    return joinMember(local, buildLine("join", [step.token, ...replace]));
+    const join = asLineOf("join", line);
+    const settings = join.settings.with("replace", lost?.id ?? "");
+    return joinMember(local, { ...join, settings, operands: [step.token] });
   }
 
   printInfo("No other member has data: creating the cluster.");
   const request = (await local.actionFor("autojoin")) === "adopt" ? undefined : recovery;
-  const command = await initMember(local, buildLine("init"), request);
+  const command = await initMember(local, asLineOf("init", line), request);
   await local.update({ historyId: undefined });
 
   const { clusterId = (await local.record()).firstStart?.clusterId } =

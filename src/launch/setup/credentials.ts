@@ -23,7 +23,7 @@ import { printWarning } from "../output/print.ts";
 import { printVariables } from "./loginVariables.ts";
 import { isRemote, withLocal, withRemote } from "./remoteAccess.ts";
 import type { RemoteCredentials } from "./remoteCredentials.ts";
-import { lifetimeMs, required, type SetupLine } from "./setupLine.ts";
+import type { SetupLine } from "./setupLine.ts";
 
 interface Order {
   readonly name: string;
@@ -39,7 +39,7 @@ interface Issued {
   readonly user: Json;
 }
 
-export async function writeCredentials(line: SetupLine): Promise<void> {
+export async function writeCredentials(line: SetupLine<"credentials">): Promise<void> {
   const { settings } = line;
   const [name = ""] = line.operands;
   if (!isClientName(name)) {
@@ -53,11 +53,11 @@ export async function writeCredentials(line: SetupLine): Promise<void> {
   if (prefix && name === "root") throw usageError("--prefix cannot restrict the user root");
 
   const chosen = chosenEndpoints(line);
-  const files = new CredentialFiles(required(settings, "out"));
+  const files = new CredentialFiles(settings.required("out"));
   const order = {
     name,
     prefix,
-    ttlMs: lifetimeMs(settings, "ttl"),
+    ttlMs: settings.lifetimeMs("ttl"),
     isRenewable: settings.bool("renewable"),
   };
   const { endpoints, user } = isRemote(line)
@@ -91,7 +91,7 @@ export async function writeCredentials(line: SetupLine): Promise<void> {
 }
 
 /** @returns the URLs of --out-endpoints, if it is given. */
-function chosenEndpoints({ given }: SetupLine): string | undefined {
+function chosenEndpoints({ given }: SetupLine<"credentials">): string | undefined {
   const text = given.get("out-endpoints");
   if (text === undefined) return undefined;
 

@@ -4,14 +4,13 @@ import { usageError } from "../../commandLine/flags/serverSyntax.ts";
 import { Coordination } from "../../setup/autojoin/coordination.ts";
 import { canonical, Group, numberedHosts } from "../../setup/autojoin/group.ts";
 import { SharedDirectory, StatefulSet, sizeMax } from "../../setup/autojoin/platform.ts";
-import type { Settings } from "../settings/settings.ts";
-import { required } from "./setupLine.ts";
+import type { SetupLine } from "./setupLine.ts";
 
-export function readGroup(settings: Settings): Group {
-  const pattern = required(settings, "hosts");
+export function readGroup(settings: SetupLine<"autojoin">["settings"]): Group {
+  const pattern = settings.required("hosts");
   if (!pattern.includes("{}")) throw settings.invalid("hosts", "a host name that contains {}");
   const hosts = numberedHosts(pattern);
-  const host = canonical(required(settings, "advertise"));
+  const host = canonical(settings.required("advertise"));
   if (!hosts.includes(host)) {
     throw settings.invalid("advertise", `${pattern} with a number below ${sizeMax} for {}`);
   }
@@ -32,7 +31,7 @@ export function readGroup(settings: Settings): Group {
     host,
     platform: shared ?? new StatefulSet(settings.text("statefulset")),
     coordination: new Coordination(
-      settings.text("secret-file") || (shared?.secretFile ?? required(settings, "secret-file")),
+      settings.text("secret-file") || (shared?.secretFile ?? settings.required("secret-file")),
       settings.integer("coordination-port"),
     ),
   });

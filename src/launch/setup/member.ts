@@ -1,6 +1,5 @@
 // `quorlet init` and `quorlet join`: read their flags, and prepare the member.
 
-import { readFileSync } from "node:fs";
 import { readTextFile } from "../../base/text/textFile.ts";
 import { isHttpsUrl } from "../../client/credentialDirectory.ts";
 import { usageError } from "../../commandLine/flags/serverSyntax.ts";
@@ -15,37 +14,46 @@ import { type ConfiguredMember, prepareInit, prepareJoin } from "../../setup/pre
 import { prepareRecovery } from "../../setup/prepareRecovery.ts";
 import type { RecoveredMember, RecoveryRequest } from "../../setup/recoveryRequest.ts";
 import { isInUse } from "../../storage/directory/dataDir.ts";
+import { withoutImageDefault } from "../image/directories.ts";
 import { printWarning } from "../output/print.ts";
 import { reporter } from "../output/reporter.ts";
 import type { ServerCommand } from "../serve/command.ts";
 import { deriveMemberUrls } from "../serve/securedMember.ts";
 import { serveConfig } from "../serve/serve.ts";
-import { gatherSettings } from "../serve/sources.ts";
-import { applyStoredSettings } from "../serve/storedSettings.ts";
+import { mergeSettings } from "../serve/sources.ts";
+import { withStoredSettings } from "../serve/storedSettings.ts";
+import { type ServeSettings, Settings } from "../settings/settings.ts";
 import { checkHost } from "./hostChecks.ts";
 import { memberFlags } from "./memberFlags.ts";
 import { nextSteps, type TokenChoice } from "./nextSteps.ts";
-import { prepareProduction, wantsProduction } from "./production.ts";
+import { prepareProduction } from "./production.ts";
 import { initRecovery } from "./recoveryRequest.ts";
-import { lifetimeMs, type SetupLine } from "./setupLine.ts";
+import type { SetupLine } from "./setupLine.ts";
+
+type JoinLine = SetupLine<"join">;
+
+export async function prepareMember(local: LocalMember, line: SetupLine): Promise<ServerCommand> {
+  if (line.word === "join") return joinMember(local, line);
+  return initMember(local, line, initRecovery(line));
+}
 
 export async function initMember(
   local: LocalMember,
-  line: SetupLine,
-  request: RecoveryRequest | undefined = initRecovery(line),
+  line: SetupLine<"init">,
+  request: RecoveryRequest | undefined,
 ): Promise<ServerCommand> {
-  const ttlMs = lifetimeMs(line.settings, "token-ttl", 0);
-  const { command, member } = validateFlags(local, line);
+  const ttlMs = line.settings.lifetimeMs("token-ttl", 0);
+  const { settings, member } = validateFlags(local, line);
 
   if (request) await prepareRecovery(local, { request, member }, reporter);
   const action = await prepareInit(local, member, reporter);
 
   const tokenMs = action !== "restart" && mayPrintToken(line) ? ttlMs : 0;
-  return { ...command, finishSetup: () => finishSetup(local, line, { tokenMs }) };
+  return { settings, finishSetup: () => finishSetup(local, line, { tokenMs }) };
 }
 
 /** Standard output that is not a terminal may be a log, and under systemd it is one. */
-function mayPrintToken({ settings }: SetupLine): boolean {
+function mayPrintToken({ settings }: SetupLine<"init">): boolean {
   if (process.stdout.isTTY) return true;
   return settings.isSet("token-ttl") && process.env.JOURNAL_STREAM === undefined;
 }
@@ -59,41 +67,38 @@ export async function finishSetup(
   line: SetupLine,
   token: TokenChoice = {},
 ): Promise<string> {
-  if (wantsProduction(line)) await prepareProduction(local);
+  if (line.word === "init" && line.settings.bool("production")) await prepareProduction(local);
   await checkOwnTunnels(local, reporter);
   return nextSteps(local, line, token);
 }
 
-export async function joinMember(local: LocalMember, line: SetupLine): Promise<ServerCommand> {
-  const { settings } = line;
-  const timeoutMs = lifetimeMs(settings, "join-timeout");
+export async function joinMember(local: LocalMember, line: JoinLine): Promise<ServerCommand> {
+  const timeoutMs = line.settings.lifetimeMs("join-timeout");
   const isRestart = (await local.actionFor("join")) === "restart";
   const token = await readJoinToken(local, line);
-  const servers = selectServers(settings);
-  if (!isRestart && settings.bool("force-new-cluster")) {
+  const servers = selectServers(line);
+  if (!isRestart && line.settings.bool("force-new-cluster")) {
     throw usageError("--force-new-cluster requires a member that has already joined");
   }
-  const { command, member } = validateFlags(local, line);
+  const { settings, member } = validateFlags(local, line);
 
-  const replace = settings.text("replace");
+  const replace = line.settings.text("replace");
   await prepareJoin(local, { ...member, token, replace, timeoutMs }, reporter);
   await saveServers(local.pki, servers);
 
   const usedToken = isRestart ? undefined : line.operands[0];
-  return { ...command, finishSetup: () => finishSetup(local, line, { usedToken }) };
+  return { settings, finishSetup: () => finishSetup(local, line, { usedToken }) };
 }
 
 export async function readJoinToken(
   local: LocalMember,
-  line: SetupLine,
+  line: JoinLine,
   warn = printWarning,
 ): Promise<JoinToken | undefined> {
   const isRestart = (await local.actionFor("join")) === "restart";
-  return isRestart && line.operands.length === 0 ? optionalToken(line, warn) : requireToken(line);
-}
+  if (!isRestart || line.operands.length > 0) return requireToken(line);
 
-/** A restart needs no token, and the token's file may have been deleted or emptied. */
-function optionalToken(line: SetupLine, warn: typeof printWarning): JoinToken | undefined {
+  // A restart needs no token, and the token's file may have been deleted or emptied.
   if (!line.settings.isSet("token-file") && !process.env.QUORLET_JOIN_TOKEN) return undefined;
   try {
     return requireToken(line);
@@ -103,7 +108,7 @@ function optionalToken(line: SetupLine, warn: typeof printWarning): JoinToken | 
   }
 }
 
-function requireToken({ operands: [operand], settings }: SetupLine): JoinToken {
+function requireToken({ operands: [operand], settings }: JoinLine): JoinToken {
   const file = settings.text("token-file");
   if (file !== "" && operand !== undefined) {
     throw usageError("pass TOKEN or --token-file, not both");
@@ -128,10 +133,7 @@ const isServerAddress = (text: string): boolean =>
  * Ignores invalid addresses, so that a restart does not depend on --server, which a script may
  * build from a variable that is now unset.
  */
-export function selectServers(
-  settings: SetupLine["settings"],
-  warn = printWarning,
-): readonly string[] {
+export function selectServers({ settings }: JoinLine, warn = printWarning): readonly string[] {
   const servers = settings.list("server");
   for (const text of servers.filter((one) => !isServerAddress(one))) {
     warn(`ignoring --server "${redactTokens(text)}", which must be HOST:PORT or an https URL`);
@@ -140,7 +142,8 @@ export function selectServers(
 }
 
 interface ValidFlags {
-  readonly command: ServerCommand;
+  /** The settings with which the server starts. */
+  readonly settings: ServeSettings;
   readonly member: ConfiguredMember & RecoveredMember;
 }
 
@@ -148,12 +151,15 @@ interface ValidFlags {
  * Also selects the proxy of this thread. It writes nothing, and works while the member is running.
  */
 export function validateFlags(local: LocalMember, line: SetupLine): ValidFlags {
-  const { args, config } = memberFlags(line);
-  const command = { args, environment: process.env };
-  const sources = { ...command, readFile: readFileSync, isInUse };
-  const settings = gatherSettings(sources);
-  applyStoredSettings(settings, config.flags, local);
-  const server = serveConfig(sources, settings);
+  const { flags, config } = memberFlags(line);
+  const environment = withoutImageDefault(process.env);
+  const settings = mergeSettings(flags, { environment });
+
+  // This copy has its own warnings, because the server repeats these steps and prints them.
+  const copy = new Settings(settings.table, settings.given);
+  const placed = copy.with("data-dir", line.settings.text("data-dir"));
+  const complete = withStoredSettings(placed, config.flags, local);
+  const server = serveConfig(complete, { environment, isInUse, isEnrolled: true });
   setDefaultProxy(server.settings.proxy);
 
   const plainUrl = [...server.listenPeers, ...server.advertisePeerUrls].find(
@@ -163,10 +169,7 @@ export function validateFlags(local: LocalMember, line: SetupLine): ValidFlags {
 
   const { name, walDir, storeEngine } = server;
   const urls = deriveMemberUrls(server);
-  const addresses = {
-    peerUrls: urls.peerUrls,
-    listenPeers: server.listenPeers.map(({ address }) => address),
-  };
-  const member = { name, urls, ...addresses, config, walDir, storeEngine };
-  return { command, member: { ...member, checkHost: (isNew) => checkHost(server, line, isNew) } };
+  const listenPeers = server.listenPeers.map(({ address }) => address);
+  const member = { name, urls, peerUrls: urls.peerUrls, listenPeers, config, walDir, storeEngine };
+  return { settings, member: { ...member, checkHost: (isNew) => checkHost(server, line, isNew) } };
 }

@@ -10,16 +10,11 @@ import type { LocalMember } from "../../setup/localMember.ts";
 import { RepeatedWarning } from "../../telemetry/repeatedWarning.ts";
 import { printInfo, printWarning } from "../output/print.ts";
 import { withLocal } from "./remoteAccess.ts";
-import type { SetupLine } from "./setupLine.ts";
 
 const namesMax = 100;
 const retryMs = 250;
 /** A member that is starting has no quorum for a while. */
 const quietMs = 10_000;
-
-/** A variable cannot set this flag. */
-export const wantsProduction = ({ given, settings }: SetupLine): boolean =>
-  given.has("production") && settings.bool("production");
 
 export async function prepareProduction(local: LocalMember): Promise<void> {
   try {

@@ -8,19 +8,21 @@ import {
   recoveryFlags,
   recoveryVariables,
 } from "../../commandLine/catalog/recoveryFlags.ts";
-import { type FlagName, flagEntries, flagNames } from "../../commandLine/flags/flagName.ts";
+import { flagNames } from "../../commandLine/flags/serverFlag.ts";
 import { usageError } from "../../commandLine/flags/serverSyntax.ts";
 import type { RecoveryRequest } from "../../setup/recoveryRequest.ts";
 import { Settings } from "../settings/settings.ts";
 import type { SetupLine } from "./setupLine.ts";
 
-export function initRecovery(line: SetupLine): RecoveryRequest | undefined {
-  const settings = recoverySettings(line, {});
+type RecoverySettings = Settings<typeof autojoinRecoveryFlags>;
+
+export function initRecovery(line: SetupLine<"init">): RecoveryRequest | undefined {
+  const settings = recoverySettings(line.given, {});
   if (settings.isSet("from-backup")) return readRequest(settings);
 
   // An unset variable in a script must not result in an empty cluster.
   if (line.given.has("from-backup")) throw usageError("--from-backup must not be empty");
-  const other = flagNames(recoveryFlags).find((flag) => settings.isSet(flag));
+  const other = settings.firstSet(...flagNames(recoveryFlags));
   if (other === "key-file") {
     throw usageError("--key-file cannot be used with init, except as the key of --from-backup");
   }
@@ -30,10 +32,10 @@ export function initRecovery(line: SetupLine): RecoveryRequest | undefined {
 
 /** Templates pass every setting, so an empty --from-backup turns all of them off. */
 export function autojoinRecovery(
-  line: SetupLine,
+  line: SetupLine<"autojoin">,
   environment: NodeJS.ProcessEnv,
 ): RecoveryRequest | undefined {
-  const settings = recoverySettings(line, environment);
+  const settings = recoverySettings(line.given, environment);
   if (!settings.isSet("from-backup")) return undefined;
 
   const timeWithZone = /^\s*\d{4}-.*:.*(Z|UTC|[+-][\d:]+)\s*$/i;
@@ -43,24 +45,25 @@ export function autojoinRecovery(
 
   return {
     ...readRequest(settings),
-    unattended: { newestPeriod: optionalInteger(settings, "newest-period") },
+    unattended: { newestPeriod: settings.optionalInteger("newest-period") },
   };
 }
 
 /** These are separate from the server's settings, where ETCD_KEY_FILE is a certificate's key. */
-function recoverySettings({ given }: SetupLine, environment: NodeJS.ProcessEnv): Settings {
-  const settings = new Settings(autojoinRecoveryFlags);
-  for (const [flag, variable] of flagEntries(recoveryVariables)) {
-    settings.set(flag, { text: environment[variable] ?? "", source: variable });
-    settings.set(flag, { text: given.get(flag) ?? "", source: `--${flag}` });
+function recoverySettings(
+  given: ReadonlyMap<string, string>,
+  environment: NodeJS.ProcessEnv,
+): RecoverySettings {
+  let settings = new Settings(autojoinRecoveryFlags);
+  for (const flag of flagNames(recoveryVariables)) {
+    const source = recoveryVariables[flag];
+    settings = settings.with(flag, environment[source] ?? "", { source });
+    settings = settings.with(flag, given.get(flag) ?? "", { source: `--${flag}` });
   }
   return settings;
 }
 
-const optionalInteger = (settings: Settings, flag: FlagName): number | undefined =>
-  settings.isSet(flag) ? settings.integer(flag) : undefined;
-
-function readRequest(settings: Settings): RecoveryRequest {
+function readRequest(settings: RecoverySettings): RecoveryRequest {
   if (settings.isSet("to-time") && settings.isSet("to-revision")) {
     const time = settings.sourceOf("to-time");
     const revision = settings.sourceOf("to-revision");
@@ -81,16 +84,16 @@ function readRequest(settings: Settings): RecoveryRequest {
     id: createHash("sha256").update(JSON.stringify(selection)).digest("hex").slice(0, 16),
     location,
     isDrill,
-    keyFile: settings.text("key-file") || undefined,
+    keyFile: settings.optional("key-file"),
     target: {
       timeMs: readTime(settings),
-      revision: optionalInteger(settings, "to-revision"),
-      period: optionalInteger(settings, "period"),
+      revision: settings.optionalInteger("to-revision"),
+      period: settings.optionalInteger("period"),
     },
   };
 }
 
-function readTime(settings: Settings): number | undefined {
+function readTime(settings: RecoverySettings): number | undefined {
   if (!settings.isSet("to-time")) return undefined;
   try {
     return parsePointInTime(settings.text("to-time"), Date.now());

@@ -133,29 +133,22 @@ class LoadedCredentials {
   }
 }
 
-export async function renewCredentials({
-  operands: [directory = ""],
-  given,
-  settings,
-}: SetupLine): Promise<void> {
+export async function renewCredentials(line: SetupLine<"credentials">): Promise<void> {
+  const { operands, given, settings } = line;
   const unused = [...given.keys()].find(
     (flag) => !(flag in setupCommands["credentials renew"].flags),
   );
   if (unused !== undefined) throw usageError(`--${unused} cannot be used with credentials renew`);
 
-  const files = new CredentialFiles(directory);
+  const files = new CredentialFiles(operands[0] ?? "");
   const httpProxy = given.get("http-proxy") || (process.env.ETCDCTL_HTTP_PROXY ?? "");
   // Reject an invalid proxy now, instead of at the first connection.
   parseProxyFlag(httpProxy, process.env);
-  const open = (): LoadedCredentials =>
-    new LoadedCredentials(
-      files,
-      given.get("endpoints") || process.env.ETCDCTL_ENDPOINTS,
-      httpProxy,
-    );
+  const endpoints = given.get("endpoints") || process.env.ETCDCTL_ENDPOINTS;
+  const open = (): LoadedCredentials => new LoadedCredentials(files, endpoints, httpProxy);
   const command = given.get("exec") ?? "";
 
-  if (given.has("daemon") && settings.bool("daemon")) return keepRenewed(open, files, command);
+  if (settings.bool("daemon")) return keepRenewed(open, files, command);
   await renewWhenServed(open);
   await runCommand(command, commandMsMax);
 }

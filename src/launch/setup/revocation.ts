@@ -11,13 +11,15 @@ import { unreachableIn } from "./authorities.ts";
 import { isRemote, withRemote } from "./remoteAccess.ts";
 import type { SetupLine } from "./setupLine.ts";
 
-function request(line: SetupLine, method: "List" | "Revoke", body: Json = {}): Promise<Json> {
+type Line = SetupLine<"credentials">;
+
+function request(line: Line, method: "List" | "Revoke", body: Json = {}): Promise<Json> {
   if (isRemote(line)) return withRemote(line, (remote) => remote.call(method, body));
   const operation = method === "List" ? "credentials-list" : "credentials-revoke";
   return new LocalMember(line.settings.text("data-dir")).request(operation, body);
 }
 
-export async function listCredentials(line: SetupLine): Promise<void> {
+export async function listCredentials(line: Line): Promise<void> {
   const response = await request(line, "List");
   const current = Number(response.generation);
   if (!isTrustState(response)) throw new StartError("the member sent a malformed list");
@@ -39,7 +41,7 @@ export async function listCredentials(line: SetupLine): Promise<void> {
 }
 
 /** @param target a user's name or a certificate's serial number. */
-export async function revokeCredentials(line: SetupLine, target: string): Promise<void> {
+export async function revokeCredentials(line: Line, target: string): Promise<void> {
   const response = await request(line, "Revoke", { target }).catch((error: unknown) => {
     const code = errorCode(error);
     if (code !== StatusCode.deadlineExceeded && code !== StatusCode.unavailable) throw error;

@@ -32,11 +32,11 @@ import {
   printVariables,
   undoFailedLogin,
 } from "./loginVariables.ts";
-import { initMember, joinMember } from "./member.ts";
+import { prepareMember } from "./member.ts";
 import { usesDataDir } from "./remoteAccess.ts";
 import { renewCredentials } from "./renewal.ts";
 import { listCredentials, revokeCredentials } from "./revocation.ts";
-import { lifetimeMs, parseSetupLine, required, type SetupLine } from "./setupLine.ts";
+import { type FirstWord, parseSetupLine, type SetupLine, type SetupWord } from "./setupLine.ts";
 import { sharedFlags } from "./sharedFlags.ts";
 import { setUpService } from "./systemService.ts";
 
@@ -45,24 +45,25 @@ const stopMsMax = 10_000;
 const stopPollMs = 50;
 
 /** @returns the member to run, if the command runs one. */
-type Handler = (line: SetupLine) => Promise<ServerCommand | undefined> | Promise<void>;
+type Handler<Word extends SetupWord> = (
+  line: SetupLine<Word>,
+) => Promise<ServerCommand | undefined> | Promise<void>;
 
-const requireLocalMember = ({ settings }: SetupLine): LocalMember =>
-  new LocalMember(required(settings, "data-dir"));
+const requireLocalMember = ({ settings }: SetupLine<SetupWord>): LocalMember =>
+  new LocalMember(settings.required("data-dir"));
+
+const setUpMember: Handler<"init" | "join"> = (line) =>
+  line.settings.isSet("data-dir")
+    ? prepareMember(requireLocalMember(line), line)
+    : setUpService(line);
 
 /** A handler receives as many operands as the usage in its row allows. */
-const handlers: Readonly<Record<SetupName, Handler>> = {
-  init: (line) =>
-    line.settings.isSet("data-dir")
-      ? initMember(requireLocalMember(line), line)
-      : setUpService("init", line),
-  join: (line) =>
-    line.settings.isSet("data-dir")
-      ? joinMember(requireLocalMember(line), line)
-      : setUpService("join", line),
+const handlers: { readonly [Name in SetupName]: Handler<FirstWord<Name>> } = {
+  init: setUpMember,
+  join: setUpMember,
   autojoin: (line) => autojoinMember(requireLocalMember(line), line),
   leave: (line) => leave(requireLocalMember(line)),
-  "token create": (line) => createToken(requireLocalMember(line), lifetimeMs(line.settings, "ttl")),
+  "token create": (line) => createToken(requireLocalMember(line), line.settings.lifetimeMs("ttl")),
   "token list": (line) => listTokens(requireLocalMember(line)),
   "token revoke": (line) => revokeToken(requireLocalMember(line), line.operands[0] ?? ""),
   credentials: writeCredentials,
@@ -71,7 +72,7 @@ const handlers: Readonly<Record<SetupName, Handler>> = {
   "credentials list": listCredentials,
   "credentials renew": renewCredentials,
   "credentials revoke": (line) => revokeCredentials(line, line.operands[0] ?? ""),
-  "ca rotate": (line) => rotateAuthorities(requireLocalMember(line), line.settings),
+  "ca rotate": (line) => rotateAuthorities(requireLocalMember(line), line),
   "ca status": (line) => printAuthorities(requireLocalMember(line)),
   "ca finish": (line) => finishRotation(requireLocalMember(line)),
   probe: ({ settings }) => probe(settings.text("data-dir")),
@@ -89,11 +90,12 @@ export async function runSetup(
   let name = `${word} ${args[0]}`;
   let loginSource: NodeJS.ProcessEnv | undefined;
   try {
-    const line = parseSetupLine(word, args, process.env);
-    const found = resolveCommandName(word, line);
+    const line = parseSetupLine(word as SetupWord, args, process.env);
+    const found = resolveCommandName(line);
     name = found;
 
-    if (found === "credentials" && !namesCluster(line.given) && !usesDataDir(line)) {
+    const isLogin = line.word === "credentials" && found === word;
+    if (isLogin && !namesCluster(line.given) && !usesDataDir(line)) {
       loginSource = { ...process.env };
       undoFailedLogin(process.env);
     }
@@ -114,13 +116,15 @@ export async function runSetup(
         "a login has failed in this shell, so ETCD_DATA_DIR is not used: pass --data-dir, or unset ETCDCTL_ENDPOINTS",
       );
     }
-    if (callsMember && !line.settings.isSet("data-dir")) {
+    let { settings } = line;
+    if (callsMember && !settings.isSet("data-dir")) {
       const text = (await findHostMember(line.given, process.env)) ?? "";
       if (text !== "" && process.stderr.isTTY) process.stderr.write(`${hostMemberNotice(text)}\n`);
-      line.settings.set("data-dir", { text, source: "--data-dir" });
+      settings = settings.with("data-dir", text);
     }
 
-    return (await handlers[found]({ ...line, operands })) ?? undefined;
+    // `found` begins with the word of the line, so the types match.
+    return (await handlers[found]({ ...line, operands, settings } as never)) ?? undefined;
   } catch (error) {
     const mayBeLogin = name === "credentials env" || !isSetupName(name) || name === word;
     if (word === "credentials" && mayBeLogin) printFailedLogin(loginSource);
@@ -134,15 +138,13 @@ export async function runSetup(
   }
 }
 
-const namesCluster = (given: SetupLine["given"]): boolean =>
-  (["endpoints", "discovery-srv", "credentials", "data-dir"] as const).some((flag) =>
-    given.has(flag),
-  );
+const namesCluster = (given: ReadonlyMap<string, string>): boolean =>
+  ["endpoints", "discovery-srv", "credentials", "data-dir"].some((flag) => given.has(flag));
 
-function resolveCommandName(word: string, { operands: [second], given }: SetupLine): SetupName {
+function resolveCommandName({ word, operands: [second], given }: SetupLine<SetupWord>): SetupName {
   const name = `${word} ${second}`;
   // With --out, "env", "list", "renew" and "revoke" are the names of users.
-  if (isSetupName(name) && !given.get("out")) return name;
+  if (isSetupName(name) && !(word === "credentials" && given.get("out"))) return name;
   if (isSetupName(word)) return word;
 
   const place = { tool: "quorlet", table: setupCommands, group: word };

@@ -1,47 +1,57 @@
 // Parses the command line of a setup command, whose operands may stand between its flags.
 
 import { flagsOfCommand } from "../../commandLine/catalog/commandFlags.ts";
-import type { FlagName } from "../../commandLine/flags/flagName.ts";
-import { parseLine, splitOperands, usageError } from "../../commandLine/flags/serverSyntax.ts";
-import { yearMs } from "../../pki/issue.ts";
+import { recoveryVariables } from "../../commandLine/catalog/recoveryFlags.ts";
+import type { serverFlags } from "../../commandLine/catalog/serverFlags.ts";
+import type { SetupName, setupCommands } from "../../commandLine/catalog/setupCommands.ts";
+import type { FlagName, Merged, ServerFlagTable } from "../../commandLine/flags/serverFlag.ts";
+import { parseLine, splitOperands } from "../../commandLine/flags/serverSyntax.ts";
 import { printWarning } from "../output/print.ts";
 import { flagOfVariable } from "../serve/sources.ts";
-import { readLine, Settings } from "../settings/settings.ts";
+import { Settings } from "../settings/settings.ts";
 
-export interface SetupLine {
+export type FirstWord<Name> = Name extends `${infer Word} ${string}` ? Word : Name;
+export type SetupWord = FirstWord<SetupName>;
+
+/** Each command of a group accepts the flags of the others, as in `flagsOfCommand`. */
+type Rows<Word extends string> = (typeof setupCommands)[SetupName & (Word | `${Word} ${string}`)];
+type ServerFlags<Row> = Row extends { baseFlags: "server" } ? typeof serverFlags : unknown;
+
+interface Line<Word, Own, Base> {
+  /** The first word of the command. A second one is an operand. */
+  readonly word: Word;
   readonly operands: readonly string[];
   /** The flags on the line itself. */
-  readonly given: ReadonlyMap<FlagName, string>;
-  /** The flags together with the server's ETCD_ variables. */
-  readonly settings: Settings;
+  readonly given: ReadonlyMap<FlagName<Own & Base>, string>;
+  /** The flags, except those of a recovery, together with the server's ETCD_ variables. */
+  readonly settings: Settings<
+    Extract<Omit<Own, keyof typeof recoveryVariables> & Base, ServerFlagTable>
+  >;
 }
 
-/** @param word the first word of the command. A second one is returned as an operand. */
-export function parseSetupLine(
-  word: string,
+export type SetupLine<Word extends SetupWord = "init" | "join"> = Word extends unknown
+  ? Line<Word, Merged<Rows<Word>["flags"]>, ServerFlags<Rows<Word>>>
+  : never;
+
+export function parseSetupLine<Word extends SetupWord>(
+  word: Word,
   args: readonly string[],
   environment: NodeJS.ProcessEnv,
-): SetupLine {
+): SetupLine<Word> {
   const table = flagsOfCommand(word);
   const { operands, flags } = splitOperands(args, table);
   const given = parseLine(flags, table, printWarning);
 
-  const settings = new Settings(table);
+  let settings = new Settings(table);
   for (const [source, text = ""] of Object.entries(environment)) {
     const flag = flagOfVariable(source);
-    if (flag !== undefined) settings.set(flag, { text, source });
+    if (flag !== undefined && !given.get(flag)) settings = settings.with(flag, text, { source });
   }
-  readLine(settings, given);
-  return { operands, given, settings };
-}
 
-export function required(settings: Settings, flag: FlagName): string {
-  if (settings.isSet(flag)) return settings.text(flag);
-  throw usageError(`--${flag} is required`);
-}
-
-export function lifetimeMs(settings: Settings, flag: FlagName, secondsMin = 1): number {
-  const ms = settings.durationMs(flag);
-  if (ms >= 1000 * secondsMin && ms <= 100 * yearMs) return ms;
-  throw settings.invalid(flag, `a duration from ${secondsMin}s to 876000h`);
+  // A recovery has settings of its own, in which --key-file is the key of the backup.
+  const recovers = word === "init" || word === "autojoin";
+  settings = settings.withLine(
+    [...given].filter(([flag]) => !(recovers && flag in recoveryVariables)),
+  );
+  return { word, operands, given, settings } as unknown as SetupLine<Word>;
 }

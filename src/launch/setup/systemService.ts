@@ -26,15 +26,14 @@ import { printInfo, printReady, printWarning } from "../output/print.ts";
 import type { ServerCommand } from "../serve/command.ts";
 import {
   finishSetup,
-  initMember,
-  joinMember,
+  prepareMember,
   readJoinToken,
   selectServers,
   validateFlags,
 } from "./member.ts";
 import { initRecovery } from "./recoveryRequest.ts";
 import { type Connections, findMissingVariables, hasVariable } from "./serviceVariables.ts";
-import { lifetimeMs, type SetupLine } from "./setupLine.ts";
+import type { SetupLine } from "./setupLine.ts";
 
 const unit = "quorlet.service";
 const dataDir = "/var/lib/quorlet";
@@ -51,20 +50,20 @@ const conflictingSetting =
 const readyMsMax = 120_000;
 const pollMs = 250;
 
-export async function setUpService(name: "init" | "join", line: SetupLine): Promise<void> {
+export async function setUpService(line: SetupLine): Promise<void> {
   const local = new LocalMember(dataDir);
   await checkService(line);
-  const recovery = name === "init" ? initRecovery(line) : undefined;
+  const recovery = line.word === "init" ? initRecovery(line) : undefined;
   const { member } = validateFlags(local, line);
   // These calls only validate the flags, before the service is stopped.
-  if (name === "init") lifetimeMs(line.settings, "token-ttl", 0);
-  else lifetimeMs(line.settings, "join-timeout");
+  if (line.word === "init") line.settings.lifetimeMs("token-ttl", 0);
+  else line.settings.lifetimeMs("join-timeout");
   if (recovery) await checkRecovery(local, { request: recovery, member });
 
   // The warnings are discarded here, so that a later step does not print them a second time.
-  const servers = name === "join" ? selectServers(line.settings, () => {}) : [];
-  const token = name === "join" ? await readJoinToken(local, line, () => {}) : undefined;
-  if (name === "join") await checkJoin(local, token);
+  const servers = line.word === "join" ? selectServers(line, () => {}) : [];
+  const token = line.word === "join" ? await readJoinToken(local, line, () => {}) : undefined;
+  if (line.word === "join") await checkJoin(local, token);
   const urls = [...member.peerUrls, ...(token?.urls ?? servers.flatMap(expandServer))];
   await warnOfMissingVariables({
     usesTunnel: urls.some(isTunnelUrl),
@@ -75,15 +74,15 @@ export async function setUpService(name: "init" | "join", line: SetupLine): Prom
   // Provisioning tools repeat their commands, also after a disk is lost.
   const isRepeated = existsSync(dropIn) && readTextFile(dropIn).includes(recoveryNote);
   const isLost = (await local.phase()) === "empty";
-  if (name === "init" && isRepeated && isLost) {
+  if (line.word === "init" && isRepeated && isLost) {
     throw new StartError(
       `this host had a member, but ${dataDir} has no data: mount its disk, use join --replace, or remove ${dropIn} to ${recovery ? "restore the backup again" : "create a new cluster"}`,
     );
   }
 
   const isCurrent = (await isRunning()) && (await hasConfig(local, member.config));
-  const command = isCurrent ? undefined : await stopAndPrepare(name, local, line);
-  if (isCurrent && name === "join") await saveServers(local.pki, selectServers(line.settings));
+  const command = isCurrent ? undefined : await stopAndPrepare(local, line);
+  if (isCurrent && line.word === "join") await saveServers(local.pki, selectServers(line));
 
   await mkdir(path.dirname(dropIn), { recursive: true });
   await syncParent(path.dirname(dropIn));
@@ -115,17 +114,12 @@ async function hasConfig(local: LocalMember, wanted: MemberConfig): Promise<bool
   return isDeepStrictEqual(comparable(stored), comparable(wanted));
 }
 
-async function stopAndPrepare(
-  name: "init" | "join",
-  local: LocalMember,
-  line: SetupLine,
-): Promise<ServerCommand> {
-  const prepare = name === "init" ? initMember : joinMember;
+async function stopAndPrepare(local: LocalMember, line: SetupLine): Promise<ServerCommand> {
   const wasRunning = await isRunning();
   await systemctl("stop", unit);
 
   try {
-    return await prepare(local, line).finally(async () => {
+    return await prepareMember(local, line).finally(async () => {
       await local.unlock();
       if (existsSync(local.pki.path)) inheritOwner({ file: local.pki.path, reference: dataDir });
     });

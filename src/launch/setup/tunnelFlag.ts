@@ -6,7 +6,7 @@ import { addressText } from "../../net/address.ts";
 import { hostOf, portOf, usesTls } from "../../net/proxyRules.ts";
 import { tunnelPrefix } from "../../net/tunnelUrl.ts";
 import { parseHost } from "../../setup/hostName.ts";
-import type { Settings } from "../settings/settings.ts";
+import type { SetupLine } from "./setupLine.ts";
 
 interface Tunnel {
   readonly host: string;
@@ -15,7 +15,7 @@ interface Tunnel {
 }
 
 /** @returns undefined without the flag. */
-export function readTunnel(settings: Settings): Tunnel | undefined {
+export function readTunnel({ settings }: SetupLine): Tunnel | undefined {
   if (!settings.isSet("tunnel")) return undefined;
 
   const text = settings.text("tunnel").replace(/^tunnel\+/, "");

@@ -8,7 +8,7 @@ import { commandsOf } from "../../../src/cli/catalog/commandTree.ts";
 import { serverCommands } from "../../../src/commandLine/catalog/serverCommands.ts";
 import { setupCommands } from "../../../src/commandLine/catalog/setupCommands.ts";
 import { devConfig } from "../../../src/launch/dev/dev.ts";
-import { parseSetupLine } from "../../../src/launch/setup/setupLine.ts";
+import { parseSetupLine, type SetupWord } from "../../../src/launch/setup/setupLine.ts";
 import { Cluster } from "../../../src/quorlet.ts";
 import { stableTiming } from "../../support/timing.ts";
 import { ownCtl } from "../testEnvironment.ts";
@@ -38,7 +38,7 @@ const last = [
 test("the examples of the server commands have valid flags", () => {
   for (const { example } of Object.values(setupCommands)) {
     const [word = "", ...args] = wordsOf(example);
-    parseSetupLine(word, args, {});
+    parseSetupLine(word as SetupWord, args, {});
   }
   devConfig(wordsOf(serverCommands.dev.example).slice(1));
 });

@@ -5,9 +5,9 @@ import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { type Container, outsideVolume, parseMounts } from "../../../src/cluster/container.ts";
-import type { FlagName } from "../../../src/commandLine/flags/flagName.ts";
 import { chooseDirectories, withoutImageDefault } from "../../../src/launch/image/directories.ts";
 import { gatherSettings } from "../../../src/launch/serve/sources.ts";
+import type { ServeFlag } from "../../../src/launch/settings/settings.ts";
 
 const folder = tempDir();
 const own = "/var/lib/quorlet";
@@ -40,7 +40,7 @@ function containerOf({ volumes = [], files = [], workingDirectory = own }: Situa
 }
 
 /** @returns the flag's value followed by the warnings, or the error. */
-async function outcomeOf(situation: Situation, flag: FlagName = "data-dir"): Promise<string> {
+async function outcomeOf(situation: Situation, flag: ServeFlag = "data-dir"): Promise<string> {
   const { line = "", configFile, variables } = situation;
   const container = containerOf(situation);
   const settings = gatherSettings({
@@ -50,7 +50,7 @@ async function outcomeOf(situation: Situation, flag: FlagName = "data-dir"): Pro
   });
 
   const text = await chooseDirectories(settings, container).then(
-    () => [settings.text(flag), ...settings.warnings].join("; "),
+    (chosen) => [chosen.text(flag), ...chosen.warnings].join("; "),
     (error: Error) => `error: ${error.message}`,
   );
   return text.replaceAll(container.root, "");

@@ -4,18 +4,27 @@ import { test } from "node:test";
 import { defaultRequestLimits } from "../../../src/base/requestLimits.ts";
 import { completions } from "../../../src/cli/catalog/complete.ts";
 import { devFlags, serverFlags } from "../../../src/commandLine/catalog/serverFlags.ts";
+import type { ServerFlagTable } from "../../../src/commandLine/flags/serverFlag.ts";
 import { type DevConfig, devConfig } from "../../../src/launch/dev/dev.ts";
 import { devHelpText, serveHelpText } from "../../../src/launch/help.ts";
-import { requestsHelp, requestsVersion, serverCommand } from "../../../src/launch/serve/command.ts";
-import { type ServeConfig, serveConfig } from "../../../src/launch/serve/serve.ts";
+import {
+  requestsHelp,
+  requestsVersion,
+  serverArguments,
+} from "../../../src/launch/serve/command.ts";
+import type { ServeConfig } from "../../../src/launch/serve/serve.ts";
 import { addressText, parseAddress } from "../../../src/net/address.ts";
 import { sharedSettings } from "../../../src/server/metrics/doctorFamilies.ts";
 import { serverSettings } from "../../../src/server/settings.ts";
+import { parseConfig } from "./given.ts";
 
 /** What one member runs with; undefined when the command is another one. */
 function server(args: readonly string[], environment = {}): ServeConfig | undefined {
-  const found = serverCommand(args, environment);
-  return found && serveConfig({ ...found, readFile: () => assert.fail("no file is named") });
+  const found = serverArguments(args, environment);
+  return (
+    found &&
+    parseConfig({ args: found, environment, readFile: () => assert.fail("no file is named") })
+  );
 }
 
 test("the server starts if only flags or only environment variables are given", () => {
@@ -205,7 +214,7 @@ test("completion offers the flags and choices of each kind of command", async ()
 test("every setting that doctor compares is a flag that a joining member repeats", () => {
   const compared = Object.keys(sharedSettings(serverSettings()));
 
-  const unshared = compared.filter((flag) => !serverFlags[flag]?.isShared);
+  const unshared = compared.filter((flag) => !(serverFlags as ServerFlagTable)[flag]?.isShared);
 
   assert.deepEqual(unshared, []);
 });

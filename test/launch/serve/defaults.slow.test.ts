@@ -5,16 +5,17 @@ import { execFileSync } from "node:child_process";
 import { test } from "node:test";
 import { parseDuration } from "../../../src/base/time/duration.ts";
 import { serverFlags } from "../../../src/commandLine/catalog/serverFlags.ts";
-import { resolveFlag } from "../../../src/commandLine/flags/flagName.ts";
 import type { ServerFlag } from "../../../src/commandLine/flags/serverFlag.ts";
-import { type ServeConfig, serveConfig } from "../../../src/launch/serve/serve.ts";
+import { resolveFlag } from "../../../src/commandLine/flags/serverSyntax.ts";
+import type { ServeConfig } from "../../../src/launch/serve/serve.ts";
 import { findEtcdRelease } from "../../support/servers/etcd.ts";
 import { inputForms, type SettingsInput } from "../../support/settings.ts";
+import { parseConfig } from "./given.ts";
 
 const etcdFlags = Object.entries(serverFlags).map(([name, flag]) => ({ name, ...flag }));
 
 function wholeConfig({ args = [], environment = {}, file }: SettingsInput): ServeConfig {
-  return serveConfig({
+  return parseConfig({
     args: file === undefined ? args : ["--config-file=f", ...args],
     environment,
     readFile: () => Buffer.from(file ?? ""),

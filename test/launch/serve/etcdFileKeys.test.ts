@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { ConfigError } from "../../../src/base/configError.ts";
-import { serverFlags } from "../../../src/commandLine/catalog/serverFlags.ts";
+import { fileFlags } from "../../../src/commandLine/catalog/serverFlags.ts";
 import { readConfigFile } from "../../../src/launch/serve/configFile.ts";
 import { projectRoot } from "../../support/paths.ts";
 import { config, rejection } from "./given.ts";
@@ -38,7 +38,7 @@ function isIgnored(key: string): boolean {
   const content = key.split(".").reduceRight<unknown>((value, name) => ({ [name]: value }), "x");
   try {
     const [setting] = readConfigFile("etcd.yml", () => Buffer.from(JSON.stringify(content))).given;
-    return setting === undefined || serverFlags[setting.flag]?.status === "ignored";
+    return setting === undefined || fileFlags[setting.flag].status === "ignored";
   } catch (error) {
     assert.ok(error instanceof ConfigError);
     return false;

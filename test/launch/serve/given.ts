@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { ConfigError } from "../../../src/base/configError.ts";
 import { type ServeConfig, serveConfig } from "../../../src/launch/serve/serve.ts";
+import { gatherSettings, type SettingSources } from "../../../src/launch/serve/sources.ts";
 
 export interface Given {
   readonly args?: readonly string[];
@@ -10,12 +11,16 @@ export interface Given {
   readonly hasData?: boolean;
 }
 
+export const parseConfig = (
+  sources: SettingSources & Parameters<typeof serveConfig>[1],
+): ServeConfig => serveConfig(gatherSettings(sources), sources);
+
 export function config({ args = [], environment = {}, file, hasData = false }: Given): ServeConfig {
   const readFile = (path: string): Uint8Array => {
     if (file === undefined) throw new Error(`ENOENT: no such file, open '${path}'`);
     return typeof file === "string" ? Buffer.from(file) : file;
   };
-  return serveConfig({ args, environment, readFile, isInUse: () => hasData });
+  return parseConfig({ args, environment, readFile, isInUse: () => hasData });
 }
 
 export function rejection(given: Given): { readonly message: string; readonly exitCode: number } {

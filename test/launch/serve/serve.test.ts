@@ -2,8 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { requestBytesCeiling } from "../../../src/base/requestLimits.ts";
-import { serveConfig } from "../../../src/launch/serve/serve.ts";
-import { config, rejection } from "./given.ts";
+import { config, parseConfig, rejection } from "./given.ts";
 
 const texts = (urls: readonly { readonly text: string }[]): readonly string[] =>
   urls.map(({ text }) => text);
@@ -193,7 +192,7 @@ test("a member with existing data needs no bootstrap flags", () => {
 
   for (const { flags, memberCount, warning } of rows) {
     const args = ["--data-dir", "d", ...flags];
-    const found = serveConfig({ args, environment: {}, readFile: () => Buffer.of(), isInUse });
+    const found = parseConfig({ args, environment: {}, readFile: () => Buffer.of(), isInUse });
 
     assert.equal(found.initialCluster.length, memberCount, flags.join(" "));
     assert.deepEqual(found.discovery, {});

@@ -52,10 +52,10 @@ async function configOf(
 ): Promise<ServeConfig> {
   const args = ["--data-dir", dataDir, ...line.split(" ").filter(Boolean)];
   const sources = { args, environment, readFile: readFileSync, isInUse };
-  const settings = gatherSettings(sources);
+  const given = gatherSettings(sources);
   assert.ok(await isSecured(dataDir));
-  await SecuredMember.open(dataDir, settings);
-  return serveConfig(sources, settings);
+  const { settings } = await SecuredMember.open(dataDir, given);
+  return serveConfig(settings, { ...sources, isEnrolled: true });
 }
 
 function copy(...without: readonly string[]): string {

@@ -1,10 +1,10 @@
 // The addresses that `init` and `join` derive from --tunnel, and their place in a join token.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { serveConfig } from "../../../src/launch/serve/serve.ts";
 import { memberFlags } from "../../../src/launch/setup/memberFlags.ts";
 import { parseSetupLine } from "../../../src/launch/setup/setupLine.ts";
 import { formatToken, newSecret, parseToken } from "../../../src/setup/joinToken.ts";
+import { parseConfig } from "../serve/given.ts";
 
 const flagsOf = (...args: readonly string[]) =>
   memberFlags(parseSetupLine("init", args, {})).config.flags;
@@ -61,7 +61,7 @@ test("--advertise with a port or a scheme names the flags that work", () => {
 test("a server with etcd's flags cannot advertise a tunnel", () => {
   const args = ["--initial-advertise-peer-urls=tunnel+https://a.org:443"];
   assert.throws(
-    () => serveConfig({ args, environment: {}, readFile: () => assert.fail() }),
+    () => parseConfig({ args, environment: {}, readFile: () => assert.fail() }),
     /only a member of init or join can have a tunnel/,
   );
 });
@@ -75,7 +75,7 @@ test("a configuration file that is named like the record of init allows no tunne
   const readFile = (): Uint8Array => Buffer.from(JSON.stringify(file));
 
   assert.throws(
-    () => serveConfig({ args, environment: {}, readFile }),
+    () => parseConfig({ args, environment: {}, readFile }),
     /only a member of init or join can have a tunnel/,
   );
 });
