@@ -1,6 +1,7 @@
 // The certificates that all connections of a command share. A command may outlive their files.
 import { within } from "../../client/connection/retry.ts";
 import type { TlsOptions } from "../../client/connection/tlsOptions.ts";
+import { realTime } from "../../client/platform.ts";
 
 const reloadIntervalMs = 1_000;
 /** Opening a named pipe again blocks until it has another writer. */
@@ -9,7 +10,7 @@ const reloadWaitMsMax = 500;
 export class Certificates {
   readonly #reload: (() => Promise<TlsOptions>) | undefined;
   #tls: TlsOptions;
-  #dueMs = performance.now() + reloadIntervalMs;
+  #dueMs = realTime.nowMs() + reloadIntervalMs;
   #reloaded: Promise<void> | undefined;
 
   constructor(tls: TlsOptions, reload?: () => Promise<TlsOptions>) {
@@ -19,7 +20,7 @@ export class Certificates {
 
   /** Reads the files again if that is due. If they are unusable, the previous contents remain. */
   async current(): Promise<TlsOptions> {
-    if (this.#reload !== undefined && performance.now() >= this.#dueMs) {
+    if (this.#reload !== undefined && realTime.nowMs() >= this.#dueMs) {
       this.#dueMs = Number.POSITIVE_INFINITY;
       const reading = this.#read(this.#reload);
       this.#reloaded = within(reading, { timeoutMs: reloadWaitMsMax }).catch(() => {});
@@ -32,6 +33,6 @@ export class Certificates {
     // Files may be incomplete while they are replaced, and a pipe is empty the second time.
     const tls = await reload().catch(() => undefined);
     if (tls !== undefined && !Object.values(tls).includes("")) this.#tls = tls;
-    this.#dueMs = performance.now() + reloadIntervalMs;
+    this.#dueMs = realTime.nowMs() + reloadIntervalMs;
   }
 }

@@ -16,6 +16,7 @@ import type { TlsOptions } from "../../client/connection/tlsOptions.ts";
 import type { Dial, TransportListener } from "../../client/connection/transport.ts";
 import { readServerStream } from "../../client/messages.ts";
 import { clampTimeoutMs, timerMsMax } from "../../client/numbers.ts";
+import { realTime } from "../../client/platform.ts";
 import {
   ConnectFailure,
   createFailure,
@@ -230,7 +231,7 @@ export class ClusterConnection {
     timeoutMs = this.#explicit.commandMs ?? this.#explicit.dialMs ?? timerMsMax,
   ): Promise<Channel> {
     const { channel } = this;
-    const endMs = performance.now() + timeoutMs;
+    const endMs = realTime.nowMs() + timeoutMs;
     try {
       await within(this.#firstConnection.promise, { timeoutMs }).catch(() => {
         throw this.timeoutError(timeoutMs);
@@ -240,7 +241,7 @@ export class ClusterConnection {
 
       const loginMs = Math.min(
         this.#settings.dialTimeoutMs || timerMsMax,
-        endMs - performance.now(),
+        endMs - realTime.nowMs(),
       );
       if (channel instanceof UserChannel) {
         await within(channel.logIn(), { timeoutMs: loginMs }).catch((error) => {
@@ -264,8 +265,8 @@ export class ClusterConnection {
     checkSize("trying to send", message, this.#settings.requestBytesMax);
 
     const timeoutMs = this.#settings.commandTimeoutMs;
-    const endMs = performance.now() + timeoutMs;
-    const timeLeft = (): WaitOptions => ({ timeoutMs: endMs - performance.now() });
+    const endMs = realTime.nowMs() + timeoutMs;
+    const timeLeft = (): WaitOptions => ({ timeoutMs: endMs - realTime.nowMs() });
     const channel = await this.connect(timeoutMs);
 
     const isUnlimited = isLong && this.#explicit.commandMs === undefined;
