@@ -1,8 +1,8 @@
 // A year of a cluster of `init --production`, with a backup and one long-lived program. Members,
-// users and certificates are replaced meanwhile. The year's end must cost what the first week did.
+// users and certificates are replaced meanwhile. The last week must cost what the first one did.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { readFileSync, writeFileSync } from "node:fs";
+import { globSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { generateIdentity } from "age-encryption";
@@ -23,9 +23,22 @@ import { poll, within } from "./waiting.ts";
 const growthFactorMax = 1.5;
 const daysPerMonth = 30;
 const daysPerRotation = 160;
-/** Each move of the clock follows some rounds of the program. */
-const movesPerDay = { firstWeek: 2, later: 1 } as const;
-const roundsPerMove = 3;
+const daysPerWeek = 7;
+
+/** The work of one day. Each move of the clock follows some rounds of the program. */
+interface Pace {
+  readonly moves: number;
+  readonly roundsPerMove: number;
+}
+
+/**
+ * The pace of the two weeks that are compared. Such a week rewrites every key, after which the
+ * store's pages stay partly empty, and the segments of the log reach their full size.
+ */
+const busyPace: Pace = { moves: 4, roundsPerMove: 10 };
+const quietPace: Pace = { moves: 1, roundsPerMove: 2 };
+/** By default, a log grows for its first 105,000 entries. The first week has about 4,000. */
+const logFlags = ["--snapshot-count=500", "--snapshot-catchup-entries=250"];
 /**
  * The compactor samples the revision ten times an hour, but at most once per move. The retention of
  * `--production` would therefore keep 720 moves. This one keeps ten.
@@ -37,14 +50,27 @@ const snapshotWaitMs = 2000;
 /** Each time is the least of this many measurements. */
 const repetitions = 3;
 const measuredRounds = 60;
+/** A store's file grows for these rounds and for their compaction, which follows within this time. */
+const daysAfterMeasuredRounds = 4;
 
 type Figures = ReadonlyMap<string, number>;
 
-const withoutLog = ["--exclude=*.wal", "--exclude=spare-*.tmp"];
+const logFiles = ["*.wal", "spare-*.tmp"];
+const withoutLog = logFiles.map((pattern) => `--exclude=${pattern}`);
 
 function diskMiB(directory: string, options: readonly string[] = []): number {
   const output = execFileSync("du", ["-sk", ...options, directory], { encoding: "utf8" });
   return Number.parseInt(output, 10) / 1024;
+}
+
+/** Unlike `du`, it accepts that a segment is removed meanwhile. */
+function logMiB(dataDir: string): number {
+  const paths = globSync(
+    logFiles.map((pattern) => `**/${pattern}`),
+    { cwd: dataDir },
+  );
+  const sizes = paths.map((path) => statSync(join(dataDir, path), { throwIfNoEntry: false })?.size);
+  return sizes.reduce((sum: number, bytes = 0) => sum + bytes, 0) / mebibyte;
 }
 
 async function leastOf(measure: () => Promise<number>): Promise<number> {
@@ -61,6 +87,8 @@ class AgedCluster {
   #backup!: Child;
   #backupMetricsPort = 0;
   #credentials = "";
+  /** A log grows and shrinks in cycles, so its size at one moment says little. */
+  #peakLogMiB = 0;
 
   constructor(cluster: PlainCluster) {
     this.#cluster = cluster;
@@ -95,7 +123,10 @@ class AgedCluster {
   }
 
   async work(request: ProgramRequest = { rounds: 1 }): Promise<ProgramResponse> {
-    return (await this.#program.ask(request, timeoutMs)) as ProgramResponse;
+    const response = (await this.#program.ask(request, timeoutMs)) as ProgramResponse;
+    const logs = this.#cluster.members.map(({ dataDir }) => logMiB(dataDir));
+    this.#peakLogMiB = Math.max(this.#peakLogMiB, ...logs);
+    return response;
   }
 
   /** The next move of the clock would make the backup's requests time out. */
@@ -158,6 +189,16 @@ class AgedCluster {
     );
   }
 
+  /** The CPU time of all members for one call. */
+  measureCallMs(): Promise<number> {
+    const pids = this.#cluster.members.map(({ child }) => child.pid);
+    return leastOf(async () => {
+      const beforeMs = cpuMsOf(readUsage(pids));
+      const { callCount } = await this.work({ rounds: measuredRounds });
+      return (cpuMsOf(readUsage(pids)) - beforeMs) / callCount;
+    });
+  }
+
   /** It ends with restarts of the first member, which then leads again. */
   async measure(): Promise<Figures> {
     const { members } = this.#cluster;
@@ -165,17 +206,10 @@ class AgedCluster {
     const pids = members.map(({ child }) => child.pid);
     const figures = new Map<string, number>();
 
-    const callMs = await leastOf(async () => {
-      const beforeMs = cpuMsOf(readUsage(pids));
-      const { callCount } = await this.work({ rounds: measuredRounds });
-      return (cpuMsOf(readUsage(pids)) - beforeMs) / callCount;
-    });
-    figures.set("CPU time of all members per operation (ms)", callMs);
     figures.set("Memory of the largest member (MiB)", Math.max(...pids.map(anonMiB)));
     const disks = members.map(({ dataDir }) => diskMiB(dataDir, withoutLog));
     figures.set("Disk of the largest member, without log (MiB)", Math.max(...disks));
-    const logs = members.map(({ dataDir }) => diskMiB(dataDir) - diskMiB(dataDir, withoutLog));
-    figures.set("Log of the largest member (MiB)", Math.max(...logs));
+    figures.set("Largest log until then (MiB)", this.#peakLogMiB);
     const { memoryBytes = NaN } = await this.work({ rounds: 0, measuresMemory: true });
     figures.set("Heap and buffers of the program (MiB)", memoryBytes / mebibyte);
     figures.set("Memory of the program (MiB)", anonMiB(this.#program.pid));
@@ -215,11 +249,13 @@ class AgedCluster {
 /** @returns whether no figure has grown too much. @throws if a call or a command fails. */
 export async function runAged(days: number): Promise<boolean> {
   const clock = MovedClock.install();
-  await using cluster = new PlainCluster(undefined);
+  await using cluster = new PlainCluster(undefined, (host) => {
+    host.flags = [...host.flags, ...logFlags];
+  });
   const aged = new AgedCluster(cluster);
   let day = 0;
 
-  const liveUntil = async (lastDay: number, moves: number): Promise<void> => {
+  const liveUntil = async (lastDay: number, { moves, roundsPerMove }: Pace): Promise<void> => {
     while (day < lastDay) {
       day++;
       for (let i = 0; i < moves; i++) {
@@ -238,13 +274,22 @@ export async function runAged(days: number): Promise<boolean> {
     }
   };
 
+  const liveBusyWeek = async (lastDay: number): Promise<Figures> => {
+    await liveUntil(lastDay - daysAfterMeasuredRounds, busyPace);
+    const callMs = await aged.measureCallMs();
+    await liveUntil(lastDay, busyPace);
+    return new Map([
+      ["CPU time of all members per operation (ms)", callMs],
+      ...(await aged.measure()),
+    ]);
+  };
+
   try {
     await aged.start();
     await aged.replaceUser(0);
-    await liveUntil(7, movesPerDay.firstWeek);
-    const young = await aged.measure();
-    await liveUntil(days, movesPerDay.later);
-    const hasPassed = compare(young, await aged.measure(), day);
+    const young = await liveBusyWeek(daysPerWeek);
+    await liveUntil(days - daysPerWeek, quietPace);
+    const hasPassed = compare(young, await liveBusyWeek(days), day);
     await aged.checkHealth();
     return hasPassed;
   } catch (error) {

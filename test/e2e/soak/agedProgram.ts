@@ -18,9 +18,12 @@ export interface ProgramResponse {
 }
 
 const settingCount = 1000;
+const settingsPerRound = 4;
 const jobsPerRound = 3;
 const sessionCount = 10;
 const payload = "x".repeat(200);
+/** Each round tries to create it again. That fills the segments of the log, but not the store. */
+const manifest = "x".repeat(128 * 1024);
 
 const client = connectFromDirectory(process.argv[2] ?? "");
 const app = client.namespace("/app/");
@@ -31,8 +34,8 @@ await jobWatch.ready();
 const jobEvents = jobWatch[Symbol.asyncIterator]();
 let round = 0;
 
-async function changeSetting(): Promise<void> {
-  const name = `${round % settingCount}`;
+async function changeSetting(offset: number): Promise<void> {
+  const name = `${(round * settingsPerRound + offset) % settingCount}`;
   const value = `${round} ${payload}`;
   const { header } = await app.put(`settings/${name}`, value);
   await settings.waitFor(header.revision);
@@ -61,13 +64,14 @@ async function work({ rounds, measuresMemory }: ProgramRequest): Promise<Program
   for (let i = 0; i < rounds; i++) {
     round++;
     await Promise.all([
-      changeSetting(),
+      ...Array.from({ length: settingsPerRound }, (_, i) => changeSetting(i)),
       app.withLock("locks/jobs", runJobs),
       app.put(`sessions/${round % sessionCount}`, payload, { ttl: 60 }),
+      app.create("manifest", manifest),
     ]);
   }
 
-  const callCount = rounds * (3 + 3 * jobsPerRound);
+  const callCount = rounds * (3 + settingsPerRound + 3 * jobsPerRound);
   const { revision } = settings;
   if (!measuresMemory) return { callCount, revision, memoryBytes: undefined };
   await globalThis.gc?.({ type: "major", execution: "async" });
