@@ -4,7 +4,7 @@ import { assert } from "../base/assert.ts";
 import { noMember } from "../base/brand.ts";
 import { type EtcdError, errCannotServe, errNoLeader } from "../base/errors.ts";
 import type { MemberService } from "../member/service.ts";
-import { type MethodProperties, methodProperties } from "../protocol/methods.ts";
+import { type MethodPath, type MethodProperties, methodProperties } from "../protocol/methods.ts";
 import {
   type MethodTable,
   noopStreamHandler,
@@ -70,10 +70,18 @@ function createAccessCheck(
   }
 }
 
+/**
+ * A plain put and an increment are on the hot path, and nothing follows their commands. The handler
+ * wraps other puts.
+ */
+const unwrappedWrites: ReadonlySet<string> = new Set<MethodPath>([
+  "/etcdserverpb.KV/Put",
+  "/quorlet.Counter/Increment",
+]);
+
 function withWriteErrors(path: string, handler: UnaryMethod): UnaryMethod {
   const { effect, duration } = propertiesOf(path);
-  // A plain put is on the hot path, and nothing follows its command. The handler wraps other puts.
-  if (effect === "read" || effect === "probe" || path === "/etcdserverpb.KV/Put") return handler;
+  if (effect === "read" || effect === "probe" || unwrappedWrites.has(path)) return handler;
 
   const isWaiter = duration !== undefined;
   return (call, message) => handler(new WriteCall(call, isWaiter), message);

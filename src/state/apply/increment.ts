@@ -1,11 +1,10 @@
 // Adds to the number in a key. To the rest of the state, the result is an ordinary put.
 
 import { type LeaseId, noLease } from "../../base/brand.ts";
-import { fromLatin1, toLatin1 } from "../../base/bytes.ts";
+import { type ByteSpan, spanOf, toLatin1 } from "../../base/bytes.ts";
 import { errCounterOverflow, errCounterUnsafe, errNotCounter } from "../../base/errors.ts";
 import { int64TextLengthMax, isInt64, parseCanonicalInt64 } from "../../base/text/int64Text.ts";
 import type { IncrementRequest } from "../../protocol/proto/counterCodec.ts";
-import { rowLease, rowValue, toKeyValueSpans } from "../../protocol/proto/row.ts";
 import { plainPutRejection } from "../config/quotaChecks.ts";
 import type { Store } from "../mvcc/store.ts";
 import { grant, grantRejection, type LeaseState } from "./leases.ts";
@@ -17,6 +16,8 @@ interface Counter {
 }
 
 const missingCounter: Counter = { value: 0n, lease: noLease };
+/** The store copies a value, so all increments share this buffer. */
+const digits = new Uint8Array(int64TextLengthMax);
 
 /** An increment that is rejected, or that exceeds its `max`, has changed nothing. */
 export function increment(
@@ -38,7 +39,7 @@ export function increment(
     return { kind: "rejected", error: errCounterUnsafe };
   }
 
-  const pair = toKeyValueSpans(key, fromLatin1(`${value}`));
+  const pair = { key: spanOf(key), value: formatCounter(value) };
   const needsLease = before === missingCounter && ttlSec > 0;
   const newLease = needsLease ? { id: request.lease, ttlSec } : undefined;
   const error =
@@ -57,10 +58,16 @@ export function increment(
 function readCounter(store: Store, key: Uint8Array): Counter | undefined {
   const version = store.read.version(key);
   if (version === undefined) return missingCounter;
-  // Otherwise, each small request for a key with a large value would copy that value.
-  if (store.read.valueBytes(key) > int64TextLengthMax) return undefined;
+  const row = store.read.peekShort(version, int64TextLengthMax);
+  if (row === undefined) return undefined;
 
-  const row = store.read.rowOf(version);
-  const value = parseCanonicalInt64(toLatin1(rowValue(row)));
-  return value === undefined ? undefined : { value, lease: rowLease(row) };
+  const value = parseCanonicalInt64(toLatin1(row.value));
+  return value === undefined ? undefined : { value, lease: row.lease };
+}
+
+/** The result is valid until the next call. */
+function formatCounter(value: bigint): ByteSpan {
+  const text = `${value}`;
+  for (let i = 0; i < text.length; i++) digits[i] = text.charCodeAt(i);
+  return { bytes: digits, from: 0, to: text.length };
 }

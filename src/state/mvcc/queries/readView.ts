@@ -10,6 +10,7 @@ import { latestRevision } from "../index/deadChunks.ts";
 import type { KeyVersion } from "../index/keyHistory.ts";
 import { noKey } from "../index/keyTable.ts";
 import type { KeyBounds } from "../index/sortedKeys.ts";
+import type { ShortRow } from "../rows/rows.ts";
 import type { StoreState } from "../state.ts";
 import { type ChangesQuery, type FoundChanges, keyChanges } from "./keyChanges.ts";
 import { buildKeyRow } from "./keyRows.ts";
@@ -249,6 +250,11 @@ export class ReadView {
   valueBytes(key: Uint8Array): number {
     const version = this.version(key);
     return version === undefined ? 0 : this.#state.rows.valueBytes(version.modified, version.sub);
+  }
+
+  /** See `Rows.peekShort`. */
+  peekShort({ modified, sub }: KeyVersion, valueBytesMax: number): ShortRow | undefined {
+    return this.#state.rows.peekShort(modified, sub, valueBytesMax);
   }
 
   readLease({ modified, sub }: KeyVersion): LeaseId {

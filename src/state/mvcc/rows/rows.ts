@@ -49,6 +49,11 @@ const newCache = (): RowCache => ({
   bytes: 0,
 });
 
+export interface ShortRow {
+  readonly value: Uint8Array;
+  readonly lease: LeaseId;
+}
+
 export class Rows {
   readonly recent: RecentRows;
   readonly largeRows: LargeRows;
@@ -226,6 +231,19 @@ export class Rows {
   /** The lease of a row, which is read as cheaply as in `valueBytes`. */
   lease(main: number, sub: number): LeaseId {
     return this.recent.copyAt(main, sub)?.lease ?? rowLease(this.#peek(main, sub));
+  }
+
+  /**
+   * Reads a row as cheaply as `valueBytes`. The result is valid until the next read or write.
+   * @returns undefined if its value is longer than `valueBytesMax`.
+   */
+  peekShort(main: number, sub: number, valueBytesMax: number): ShortRow | undefined {
+    const copy = this.recent.copyAt(main, sub);
+    if (copy !== undefined && copy.source.valueBytes > valueBytesMax) return undefined;
+
+    const row = this.#peek(main, sub);
+    const value = rowValue(row);
+    return value.length > valueBytesMax ? undefined : { value, lease: rowLease(row) };
   }
 
   /** Where a copy of the row can read its value later. */
