@@ -33,8 +33,12 @@ export const incrementOptions: OptionsOf<IncrementOptions> = {
 export function incrementRequest(
   key: Bytes,
   by: number,
-  { ttl, max = Number.POSITIVE_INFINITY }: IncrementOptions,
+  options: IncrementOptions,
 ): IncrementRequest {
+  // An option that is null counts as omitted.
+  const max = options.max ?? Number.POSITIVE_INFINITY;
+  const ttl = options.ttl ?? undefined;
+
   return {
     key: toBytes(key),
     by: BigInt(requiredInteger("by", by)),
