@@ -55,6 +55,7 @@ const checked = {
   RevertOptions: acceptsUndefined<api.RevertOptions>(),
   RevertToTimeOptions: acceptsUndefined<api.RevertToTimeOptions>(),
   ScanOptions: acceptsUndefined<api.ScanOptions>(),
+  TakeOptions: acceptsUndefined<api.TakeOptions>(),
   TimeOptions: acceptsUndefined<api.TimeOptions>(),
   TlsFileOptions: acceptsUndefined<api.TlsFileOptions>(),
   TlsOptions: acceptsUndefined<api.TlsOptions>(),

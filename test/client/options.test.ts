@@ -17,6 +17,8 @@ async function subjectsOf(client: Client, tx: Transaction): Promise<readonly Sub
   const run = () => undefined;
   const urls = ["http://127.0.0.1:1"];
   const election = client.election("election");
+  const queue = client.queue("queue");
+  await queue.push("v");
 
   return [
     {
@@ -52,6 +54,8 @@ async function subjectsOf(client: Client, tx: Transaction): Promise<readonly Sub
         tryLock: ["l"],
         withLock: ["l", run],
         election: ["e"],
+        semaphore: ["s", 1],
+        queue: ["q", undefined],
         register: ["r", "v"],
         view: ["k"],
         namespace: ["n/"],
@@ -124,6 +128,9 @@ async function subjectsOf(client: Client, tx: Transaction): Promise<readonly Sub
       withoutOptions: "stopKeepAlive toJSON onRenewed onLost",
     },
     { target: await client.lock("lock", { ttl: 600 }), methods: { unlock: [] } },
+    { target: client.semaphore("s", 1), methods: { acquire: [], tryAcquire: [], run: [run] } },
+    { target: queue, methods: { push: ["v"], take: [], jobs: [] } },
+    { target: await queue.take({ ttl: 600 }), methods: { release: [] }, withoutOptions: "done" },
     {
       target: election,
       methods: { campaign: ["v"], lead: ["v", run], leader: [], observe: [] },

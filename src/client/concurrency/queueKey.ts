@@ -77,8 +77,13 @@ export class QueueKey implements QueueLease {
   /** Whether the key is written only if no other one is ahead of it. */
   #mustBeFirst = false;
 
-  constructor(client: KeyStore, name: Uint8Array, { lease, owns }: QueueLease) {
-    this.key = queueKey(name, lease.id);
+  constructor(
+    client: KeyStore,
+    name: Uint8Array,
+    { lease, owns }: QueueLease,
+    key = queueKey(name, lease.id),
+  ) {
+    this.key = key;
     this.lease = lease;
     this.owns = owns;
     this.#client = client;

@@ -60,6 +60,7 @@ required. Without a stated default, it is then false or has no effect.
       `Client.lock Client.tryLock Client.withLock Lock Client.election Election Leadership LeaderTerm
       LeaderLoop`,
     ),
+    chapter("Queues and semaphores", "Client.queue Queue Job Client.semaphore Semaphore"),
     chapter(
       "Registrations and views",
       "Client.register Registration Client.view LiveView ViewEvents ViewChange",
@@ -188,6 +189,8 @@ export const plainSignatures: Readonly<Record<string, readonly string[]>> = {
   "client.modify": [
     "(key: Bytes, change: (value: T | undefined) => T | undefined | Promise<T | undefined>, options?): Promise<T | undefined>",
   ],
+  "client.queue": ["(name: Bytes, codec?: Codec<T>): Queue<T>"],
+  "job.done": ["(...operations: Operation[]): Promise<void>"],
   "client.view": ["(prefix: Bytes, options?): Promise<LiveView<T>>"],
   connectFromEnv: ["(options?, env?: NodeJS.ProcessEnv): Client"],
   "pair.as": ["(codec: Codec<T>): T"],

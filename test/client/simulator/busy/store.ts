@@ -62,8 +62,10 @@ const isWithin = (value: number, min: number, max: number): boolean =>
   value >= min && (max === 0 || value <= max);
 
 function holds({ result, operand }: Compare, change: StoredChange | undefined): boolean {
-  if (operand === undefined || operand.kind === "value") {
-    throw new Error("the model lacks this comparison");
+  if (operand === undefined) throw new Error("the model lacks this comparison");
+  if (operand.kind === "value") {
+    if (change?.value === undefined) return false;
+    return isResult(result, BigInt(Buffer.compare(fromLatin1(change.value), operand.value)));
   }
 
   const actual = {
@@ -72,8 +74,10 @@ function holds({ result, operand }: Compare, change: StoredChange | undefined): 
     mod: change?.revision,
     lease: change?.lease,
   }[operand.kind];
-  const difference = BigInt(actual ?? 0) - BigInt(operand.value);
+  return isResult(result, BigInt(actual ?? 0) - BigInt(operand.value));
+}
 
+function isResult(result: Compare["result"], difference: bigint): boolean {
   if (result === CompareResult.greater) return difference > 0n;
   if (result === CompareResult.less) return difference < 0n;
   return (difference === 0n) === (result === CompareResult.equal);

@@ -1,11 +1,13 @@
 // The tasks that a busy program repeats, all at the same time. Each checks the promises of one
 // feature in src/docs/reference/client.md.
+
 import { utf8Text } from "../../../../src/base/bytes.ts";
 import { EtcdError, StatusCode } from "../../../../src/base/errors.ts";
 import type { Lock, LockOptions } from "../../../../src/client/concurrency/lock.ts";
 import { op } from "../../../../src/client/kv/txn.ts";
 import { type Context, patient, runConcurrently } from "./context.ts";
 import { type Entry, eventToEntry, pairToEntry } from "./observer.ts";
+import { serveQueue, shareSemaphore } from "./queueTasks.ts";
 
 /** @param name no other run of any task has this name, or one that begins with it. */
 export type Task = (context: Context, name: string) => Promise<void>;
@@ -199,4 +201,6 @@ export const tasks: Readonly<Record<string, Task>> = {
   observeLeaders,
   registerBriefly,
   keepPermanentKey,
+  serveQueue,
+  shareSemaphore,
 };
