@@ -90,7 +90,7 @@ function checkQueue({ observer }: Context, name: string): void {
   observer.expect("the jobs that were set aside", invalid, ["invalid"]);
 
   const left = observer.history.list((key) => key.startsWith(`${name}queue/jobs/`));
-  observer.expect("the remaining jobs", left, []);
+  observer.expect("the remaining jobs", left.map(pathOf), []);
 }
 
 export async function serveQueue(context: Context, name: string): Promise<void> {
