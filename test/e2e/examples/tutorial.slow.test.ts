@@ -1,4 +1,5 @@
 // Follows the tutorial: saves its files, runs its commands and compares their output.
+import { createInterface } from "node:readline";
 import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -51,6 +52,24 @@ async function startInstance(t: TestContext, cwd: string) {
 test("the tutorial's tests pass", async () => {
   const args = ["--test-reporter=tap", "service.test.mjs"];
   assert.match(await output(createProject(), process.execPath, args), /^# pass 3$/m);
+});
+
+test("the tutorial's queue serves the jobs that its rate limit admits", async (t) => {
+  const run = await testCluster(t);
+  const cwd = createProject(run.cluster.endpoints[0]);
+  const child = spawn(process.execPath, ["mail.mjs"], {
+    cwd,
+    env,
+    stdio: ["ignore", "pipe", "inherit"],
+  });
+  t.after(() => child.kill("SIGKILL"));
+
+  const lines: string[] = [];
+  for await (const line of createInterface(child.stdout)) {
+    lines.push(line);
+    if (lines.length === 3) break;
+  }
+  assert.deepEqual(lines, ["too many greetings for Eve", "greeted Ann", "greeted Bob"]);
 });
 
 test("the tutorial's service behaves as the tutorial shows", async (t) => {
