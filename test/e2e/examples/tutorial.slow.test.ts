@@ -1,10 +1,11 @@
 // Follows the tutorial: saves its files, runs its commands and compares their output.
-import { createInterface } from "node:readline";
+
 import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { createInterface } from "node:readline";
 import { type TestContext, test } from "node:test";
 import { promisify } from "node:util";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
