@@ -36,7 +36,12 @@ function listMethods(object: object): string[] {
 
 async function createObjects(client: Client) {
   const election = client.election("election");
+  const queue = client.queue("queue");
+  await queue.push("value");
   return {
+    queue,
+    job: await queue.take({ ttl }),
+    semaphore: client.semaphore("semaphore", 1),
     client,
     maintenance: client.maintenance,
     config: client.config,
@@ -53,6 +58,8 @@ const localMethods = [
   ...["namespace", "on", "close", "election", "fullKey", "getHeldKey", "watchHeldKey"].map(
     (name) => `client.${name}`,
   ),
+  "client.queue",
+  "client.semaphore",
   ...["stopKeepAlive", "toJSON", "onRenewed", "onLost"].map((name) => `lease.${name}`),
 ];
 
@@ -61,6 +68,7 @@ test("every method reports a rejected request as a CallError", async () => {
   const intercepted = interceptClient(cluster);
   const objects = await createObjects(intercepted.client);
   const { client, maintenance, config, quotas, lease, lock, election, leadership } = objects;
+  const { queue, job, semaphore } = objects;
   const calls: Readonly<Record<string, () => Promise<unknown>>> = {
     "client.get": () => client.get("key"),
     "client.getAll": () => client.getAll({ all: true }),
@@ -115,6 +123,14 @@ test("every method reports a rejected request as a CallError", async () => {
     "lease.timeToLive": () => lease.timeToLive(),
     "lease.revoke": () => lease.revoke(),
     "lock.unlock": () => lock.unlock(),
+    "queue.push": () => queue.push("value"),
+    "queue.take": () => queue.take(),
+    "queue.jobs": () => drain(queue.jobs()),
+    "job.done": () => job.done(),
+    "job.release": () => job.release(),
+    "semaphore.acquire": () => semaphore.acquire(),
+    "semaphore.tryAcquire": () => semaphore.tryAcquire(),
+    "semaphore.run": () => semaphore.run(() => {}),
     "election.campaign": () => election.campaign("value"),
     "election.lead": () => election.lead("value", () => {}).done,
     "election.leader": () => election.leader(),
