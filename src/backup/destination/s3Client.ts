@@ -1,6 +1,8 @@
 // Configures the client of the AWS SDK.
+import { homedir } from "node:os";
 import { S3Client } from "@aws-sdk/client-s3";
 import { getProfileName, loadSharedConfigFiles } from "@smithy/core/config";
+import { attempt } from "../../base/attempt.ts";
 import { type CredentialSource, type Profile, selectCredentialSource } from "./s3Credentials.ts";
 import { S3RequestError } from "./s3Errors.ts";
 import type { S3Handler } from "./s3Handler.ts";
@@ -14,6 +16,9 @@ export async function createClient(
 ): Promise<{ client: S3Client; region: string; credentialSource: CredentialSource | undefined }> {
   // The warning is about future versions of the SDK, which users of the bundle cannot install.
   process.env.AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED = "true";
+  // The SDK fails for a user with neither this variable nor an entry in /etc/passwd. Docker gives
+  // such a user the same value.
+  if (attempt(homedir) === undefined) process.env.HOME = "/";
 
   // Keys in variables do not belong to a profile, so its endpoint must not receive their backup.
   const profile = settings.keys ? undefined : await readProfile();
