@@ -3,6 +3,7 @@
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import { basename, resolve } from "node:path";
+import { isExecutable } from "../../src/base/executable.ts";
 import { type Program, quorlet, requireEtcd } from "../harness/programs.ts";
 import { newScope, type Scope } from "../load/scope.ts";
 import { conditionFlags, type TargetOptions, type Variant } from "../options.ts";
@@ -84,6 +85,11 @@ export const isBuild = (peer: string): boolean => /^(commit|build)(=|$)/.test(pe
 export function resolveProgram(peer: string): Program | undefined {
   const [, kind, path] = peerSyntax.exec(peer) ?? [];
   if (kind === "etcd") return requireEtcd(path);
+  if (isBuild(peer) && isExecutable()) {
+    throw new Error(
+      `--peer ${kind} needs Node to run the other build, and this executable runs only its own code; run the benchmark in a checkout, or start the other build and pass --against`,
+    );
+  }
   if (kind === "commit") return buildCommit(path ?? "HEAD");
   if (kind !== "build") return undefined;
 

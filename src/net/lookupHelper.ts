@@ -2,6 +2,7 @@
 // process, and does not delay its exit.
 import type { ChildProcess } from "node:child_process";
 import type { LookupAddress, LookupAllOptions } from "node:dns";
+import { isExecutable } from "../base/executable.ts";
 import { clearTimeout, setTimeout } from "../base/time/realTimers.ts";
 
 /** libuv uses half of its threads for lookups. Further ones wait. */
@@ -14,7 +15,7 @@ const idleMsMax = 30_000;
  * parent ends, and only a signal ends a process with a call in flight. Signals for the parent's
  * process group are ignored, since the parent may resolve names while it shuts down.
  */
-const program = `// quorlet: name lookups
+export const helperProgram = `// quorlet: name lookups
 const { lookup } = process.getBuiltinModule("node:dns/promises");
 const end = () => process.kill(process.pid, "SIGKILL");
 for (const signal of ["SIGHUP", "SIGINT", "SIGTERM", "SIGUSR1"]) process.on(signal, () => {});
@@ -39,6 +40,9 @@ try {
   // Not every system lists them.
 }`;
 
+/** With this argument, the single executable runs that program. It has no --eval. */
+export const helperArgument = "__lookups";
+
 interface Reply {
   readonly id: number;
   readonly addresses?: readonly LookupAddress[];
@@ -51,7 +55,7 @@ let current: Helper | undefined;
 export function canStartHelper(): boolean {
   const { bun, deno, electron } = process.versions;
   if (bun || deno || electron || process.permission !== undefined) return false;
-  return /(^|[\\/])node(js)?[-.\d]*(\.exe)?$/i.test(process.execPath);
+  return isExecutable() || /(^|[\\/])node(js)?[-.\d]*(\.exe)?$/i.test(process.execPath);
 }
 
 /**
@@ -141,7 +145,8 @@ function spawnHelper(): ChildProcess {
   const env = { ...Object.fromEntries(inherited), UV_THREADPOOL_SIZE: String(2 * callsMax) };
 
   const { spawn } = process.getBuiltinModule("node:child_process");
-  return spawn(process.execPath, ["--eval", program], {
+  const args = isExecutable() ? [helperArgument] : ["--eval", helperProgram];
+  return spawn(process.execPath, args, {
     env,
     stdio: ["ignore", "ignore", "ignore", "ipc"],
     windowsHide: true,

@@ -1,4 +1,5 @@
 // Failures of a store, and stores with wrong content. The member must stop.
+import { isExecutable } from "../base/executable.ts";
 import { sizeText } from "../base/text/sizeText.ts";
 import type { Table } from "./engine.ts";
 import type { StoreEngine } from "./engineNames.ts";
@@ -91,10 +92,13 @@ function describeNoSpace(space: MissingSpace | undefined): string {
 /** Two lines: the problem and its remedy. */
 function describeNoEngine(wanted: StoreEngine, reason: string): string {
   const { version, platform, arch } = process;
+  const otherRemedy = isExecutable()
+    ? "Mount /proc and allow the system call memfd_create, through which the executable loads LMDB, or keep everything in memory (quorlet dev --memory)."
+    : "Install again with optional packages (npm install --include=optional), or keep everything in memory (quorlet dev --memory; in a program, no dataDir).";
   const remedy =
     wanted === "node-lmdb"
       ? "Set --store-engine (in a program, storeEngine) to auto, which converts the store for lmdb. If init or join has stored the flag, repeat that command with the new value."
-      : "Install again with optional packages (npm install --include=optional), or keep everything in memory (quorlet dev --memory; in a program, no dataDir).";
+      : otherRemedy;
   return [
     `a data directory needs LMDB, which cannot be loaded (Node ${version}, ${platform} ${arch}): ${reason}`,
     remedy,

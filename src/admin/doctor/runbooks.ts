@@ -1,4 +1,5 @@
 // The sections of the manual that remedies refer to, and the commands that change the membership.
+import { isExecutable } from "../../base/executable.ts";
 import { shellWord } from "../../base/text/shellWord.ts";
 
 export const runbooks = {
@@ -30,7 +31,8 @@ export const runbooks = {
 
 export function see(runbook: keyof typeof runbooks): string {
   const [page, heading] = runbooks[runbook];
-  return `See "${heading}" in src/docs/${page}.`;
+  const place = isExecutable() ? ", in the archive of this release" : "";
+  return `See "${heading}" in src/docs/${page}${place}.`;
 }
 
 export interface ClusterKind {

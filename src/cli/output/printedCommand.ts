@@ -3,13 +3,14 @@
 
 import type { CommandText } from "../../admin/text/commandText.ts";
 import { assert } from "../../base/assert.ts";
+import { isExecutable } from "../../base/executable.ts";
 import { shellWord } from "../../base/text/shellWord.ts";
 import { withoutLogin } from "../../net/proxyRules.ts";
 import type { ParsedLine } from "../flags/clientSyntax.ts";
 
 /** The command that the user must type: npm does not add it to the shell's path. */
 export const ownName = (environment: NodeJS.ProcessEnv): string =>
-  environment.npm_command === undefined ? "quorlet" : "npx quorlet";
+  environment.npm_command === undefined || isExecutable() ? "quorlet" : "npx quorlet";
 
 export function createCommandFormatter(
   commands: Readonly<Record<string, unknown>>,

@@ -2,6 +2,7 @@
 
 import { formatNames } from "../../admin/import/formatNames.ts";
 import { etcdVersions } from "../../base/etcdVersion.ts";
+import { isExecutable } from "../../base/executable.ts";
 import { defaultRequestLimits } from "../../base/requestLimits.ts";
 import { transports } from "../../base/transport.ts";
 import { uiModes } from "../../base/uiMode.ts";
@@ -286,7 +287,10 @@ const ignored = marked(
     "discovery-keepalive-timeout": notInSetup(flag("6s", fixedTimeouts)),
     "client-cert-file": path("a member never connects to itself"),
     "client-key-file": path("a member never connects to itself"),
-    "enable-pprof": flag(false, "use node --cpu-prof instead"),
+    "enable-pprof": flag(
+      false,
+      isExecutable() ? "use quorlet bench --explain instead" : "use node --cpu-prof instead",
+    ),
     logger: flag("zap", "there is only one logger"),
     "log-package-levels": flag("", "--log-level applies to all modules"),
     "enable-v2": flag(false, noV2),

@@ -7,10 +7,12 @@ import { chmod, mkdir } from "node:fs/promises";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual, promisify } from "node:util";
+import { isExecutable } from "../../base/executable.ts";
 import { StartError } from "../../base/startError.ts";
 import { isSecured } from "../../cluster/securedDirectory.ts";
 import { servingStatus } from "../../cluster/serviceManager.ts";
 import { usageError } from "../../commandLine/flags/serverSyntax.ts";
+import { installUnits } from "../../executable/installUnits.ts";
 import { isTunnelUrl } from "../../net/tunnelUrl.ts";
 import { errorReason } from "../../pki/protocol.ts";
 import { expandServer, saveServers } from "../../pki/serverFile.ts";
@@ -80,6 +82,12 @@ export async function setUpService(line: SetupLine): Promise<void> {
     );
   }
 
+  if (await needsUnits()) {
+    await installUnits();
+    await systemctl("daemon-reload");
+    printInfo("Installed the user quorlet, and the units in /etc/systemd/system.\n");
+  }
+
   const isCurrent = (await isRunning()) && (await hasConfig(local, member.config));
   const command = isCurrent ? undefined : await stopAndPrepare(local, line);
   if (isCurrent && line.word === "join") await saveServers(local.pki, selectServers(line));
@@ -131,7 +139,7 @@ async function stopAndPrepare(local: LocalMember, line: SetupLine): Promise<Serv
 
 /** Checks everything that can be checked while the service keeps running. */
 async function checkService(line: SetupLine): Promise<void> {
-  if ((await property("LoadState").catch(() => "")) !== "loaded") {
+  if ((await readLoadState()) !== "loaded" && !(await needsUnits())) {
     throw usageError(`--data-dir is required, because systemd has no ${unit} on this host`);
   }
   if (process.geteuid?.() !== 0) {
@@ -214,6 +222,12 @@ async function start(local: LocalMember): Promise<void> {
     await sleep(pollMs);
   }
 }
+
+/** Empty on a host without systemd. */
+const readLoadState = (): Promise<string> => property("LoadState").catch(() => "");
+
+const needsUnits = async (): Promise<boolean> =>
+  isExecutable() && (await readLoadState()) === "not-found";
 
 const isRunning = async (): Promise<boolean> =>
   ["active", "activating"].includes(await property("ActiveState"));

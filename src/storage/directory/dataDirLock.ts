@@ -14,6 +14,7 @@ import fs from "node:fs/promises";
 import net from "node:net";
 import path from "node:path";
 import { errorCode } from "../../base/builtins.ts";
+import { findExecutable } from "../../base/executable.ts";
 import { DataDirError, inDataDir } from "./dataDirError.ts";
 
 export interface DataDirLock {
@@ -166,6 +167,10 @@ async function flock(
   fd: number,
   mode: "-x" | "-s" = "-x",
 ): Promise<"locked" | "taken" | "missing"> {
+  // The host of the single executable may have no other programs.
+  const executable = findExecutable();
+  if (executable !== undefined) return executable.flock(fd, mode === "-s");
+
   let errorText = "";
   try {
     const child = spawn("flock", [mode, "-n", "3"], { stdio: ["ignore", "ignore", "pipe", fd] });

@@ -1,0 +1,44 @@
+// Lists what the executable contains, which `npm audit` and `npm sbom` cannot see.
+import fs from "node:fs";
+import { licensesOf, sbomOf } from "../../../.config/bundledPackages.mjs";
+
+/** The C and C++ libraries inside the addons. */
+const nativeLicenses = [
+  "lmdb/dependencies/lmdb/libraries/liblmdb/COPYRIGHT",
+  "lmdb/dependencies/lmdb/libraries/liblmdb/LICENSE",
+  "lmdb/dependencies/lz4/lib/LICENSE",
+  "koffi/vendor/node-addon-api/LICENSE.md",
+];
+
+/** @param {string} file */
+const readText = (file) => fs.readFileSync(file, "utf8");
+
+/**
+ * Node's license is not part of every installation of Node, so only the archive requires it.
+ * @param {string} executable its path, to which the names of the files are appended.
+ * @param {readonly string[]} directories the packages that it has in addition to the bundle's.
+ */
+export function writeNotices(executable, directories) {
+  const licenses = [
+    readText(".build/bundle/LICENSES.txt"),
+    licensesOf(directories),
+    ...nativeLicenses.map((path) => `${path}\n\n${readText(`node_modules/${path}`)}`),
+  ];
+  fs.writeFileSync(`${executable}.LICENSES.txt`, licenses.join(`\n${"-".repeat(80)}\n\n`));
+
+  const sbom = JSON.parse(sbomOf(JSON.parse(readText("package.json")), directories));
+  const ofBundle = JSON.parse(readText(".build/bundle/sbom.cdx.json"));
+  const all = [describeNode(), ...ofBundle.components, ...sbom.components];
+  const byUrl = new Map(all.map((component) => [component.purl, component]));
+  sbom.components = [...byUrl.values()];
+  sbom.dependencies[0].dependsOn = [...byUrl.keys()];
+  fs.writeFileSync(`${executable}.cdx.json`, `${JSON.stringify(sbom, undefined, 2)}\n`);
+}
+
+function describeNode() {
+  const version = process.versions.node;
+  const purl = `pkg:generic/node@${version}`;
+  const cpe = `cpe:2.3:a:nodejs:node.js:${version}:*:*:*:*:*:*:*`;
+  const licenses = [{ expression: "MIT" }];
+  return { "bom-ref": purl, type: "platform", name: "node", version, purl, cpe, licenses };
+}
