@@ -17,7 +17,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        steps: [test, root slow benchmarks, lint, lmdb, lmdb-rest, package oldest-node soak simulator]
+        steps: [test, root slow benchmarks, lint, lmdb, lmdb-rest, package executable oldest-node soak simulator]
     runs-on: ubuntu-latest
     timeout-minutes: 60
     container:

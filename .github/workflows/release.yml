@@ -43,6 +43,10 @@ jobs:
           sudo apt-get install --yes "$RUNNER_TEMP"/files/*.deb
           /usr/bin/quorlet dev -- /usr/bin/quorlet put greeting hello
           npm run test:containers -- image --image quorlet:${{ matrix.architecture }} --docker-host unix:///var/run/docker.sock
+      - name: Test the executable of the archive
+        run: |
+          tar --extract --file "$RUNNER_TEMP"/files/*.tar.gz --directory "$RUNNER_TEMP"
+          sudo env PATH="$PATH" test/executable/run "$RUNNER_TEMP"/quorlet-*-linux-*/quorlet
       - run: docker save --output "$RUNNER_TEMP/files/image.tar" quorlet:${{ matrix.architecture }}
       - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         with:
@@ -66,7 +70,7 @@ jobs:
         run: |
           for architecture in amd64 arm64; do (cd "$architecture" && sha256sum --check SHA256SUMS); done
           mkdir files
-          cp amd64/quorlet* arm64/*.deb files
+          cp amd64/quorlet* arm64/*.{deb,tar.gz} files
           cd files
           sha256sum quorlet* >SHA256SUMS
       - name: Push the image

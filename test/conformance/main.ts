@@ -48,7 +48,8 @@ try {
   const problems = listProblems(reports);
 
   const minutes = (process.uptime() / 60).toFixed(1);
-  console.log(`\nTested ${options.server} in ${minutes} minutes, with Node ${process.version}.`);
+  const subject = options.executable ?? options.server;
+  console.log(`\nTested ${subject} in ${minutes} minutes, with Node ${process.version}.`);
   for (const report of reports) console.log(`\n${formatCounts(report)}`);
   console.log("\ntest/conformance/exceptions.ts gives the reason for each exception.");
   console.log(problems.length > 0 ? problems.join("\n") : "Every result is as expected.");

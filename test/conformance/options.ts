@@ -1,4 +1,5 @@
 // The command line of `npm run test:conformance`.
+import { realpathSync } from "node:fs";
 import { availableParallelism, homedir } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
@@ -16,6 +17,7 @@ In the name of a test or suite, * is a wildcard.
   --work-dir DIR     keeps downloads, compiled tests and logs
                      (~/.cache/quorlet-conformance)
   --server NAME      quorlet, or etcd to compare (quorlet)
+  --executable FILE  test this single executable instead of the bundle
   --run-omitted      also run the omitted tests, to check their reasons`;
 
 export interface Options {
@@ -25,6 +27,7 @@ export interface Options {
   readonly timeoutSeconds: number;
   readonly workDir: string;
   readonly server: "quorlet" | "etcd";
+  readonly executable: string | undefined;
   readonly runOmitted: boolean;
 }
 
@@ -34,6 +37,7 @@ const flags = {
   timeout: { type: "string", default: "600" },
   "work-dir": { type: "string", default: join(homedir(), ".cache/quorlet-conformance") },
   server: { type: "string", default: "quorlet" },
+  executable: { type: "string" },
   "run-omitted": { type: "boolean", default: false },
   help: { type: "boolean", default: false },
 } as const;
@@ -55,6 +59,9 @@ function parseOptions(args: string[]): Options {
   if (values.server !== "quorlet" && values.server !== "etcd") {
     throw new Error(`--server must be quorlet or etcd, got "${values.server}"`);
   }
+  if (values.server === "etcd" && values.executable !== undefined) {
+    throw new Error("--executable cannot be used with --server etcd");
+  }
 
   return {
     tests: positionals.length > 0 ? positionals : ["*"],
@@ -63,6 +70,7 @@ function parseOptions(args: string[]): Options {
     timeoutSeconds: parseCount("--timeout", values.timeout),
     workDir: resolve(values["work-dir"]),
     server: values.server,
+    executable: values.executable === undefined ? undefined : realpathSync(values.executable),
     runOmitted: values["run-omitted"],
   };
 }

@@ -64,10 +64,12 @@ function createLayout(directory: string, { etcdPrograms, etcdFixtures }: Downloa
   }
 }
 
-function writeLauncher(directory: string, { etcdPrograms }: Downloads, { server }: Options): void {
+function writeLauncher(directory: string, { etcdPrograms }: Downloads, options: Options): void {
+  const { server, executable } = options;
   const quote = (word: string): string => `'${word.replaceAll("'", "'\\''")}'`;
+  const program = executable === undefined ? [process.execPath, serverEntry] : [executable];
   // The servers live for seconds, so warming them up would only cost time.
-  const quorlet = ["env", "ETCD_WARM_UP=false", process.execPath, serverEntry];
+  const quorlet = ["env", "ETCD_WARM_UP=false", ...program];
   const command = server === "etcd" ? [join(etcdPrograms, "etcd")] : quorlet;
 
   const script = `#!/bin/sh
