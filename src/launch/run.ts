@@ -1,21 +1,17 @@
-// Finds the command of a line that is not for a client, runs it, and reports its errors.
+// Finds and runs the command of a line that is neither for a client nor for runServeLine.ts.
 import { ConfigError } from "../base/configError.ts";
 import { defaultEtcdVersion, type EtcdVersion } from "../base/etcdVersion.ts";
-import { FileError } from "../base/fileError.ts";
-import { StartError } from "../base/startError.ts";
-import { explainHangup } from "../cli/io/hangup.ts";
 import { ownName } from "../cli/output/printedCommand.ts";
 import { release } from "../cli/release.ts";
 import { programName } from "../commandLine/clientLine.ts";
-import { hideSecrets } from "../commandLine/processName.ts";
-import { reportsPortInUse } from "../net/bindError.ts";
-import { DataDirError } from "../storage/directory/dataDirError.ts";
+import { requestsHelp, requestsVersion, withHelpAsFlag } from "../commandLine/serverLine.ts";
 import { devConfig } from "./dev/dev.ts";
 import { runDev } from "./dev/run.ts";
 import { firstSteps, formatServerHelp } from "./help.ts";
-import { withoutImageDefault } from "./image/directories.ts";
-import { fitErrorsToTerminal, printError, printWarning } from "./output/print.ts";
-import { requestsHelp, requestsVersion, serverArguments, withHelpAsFlag } from "./serve/command.ts";
+import { fitErrorsToTerminal } from "./output/print.ts";
+import { runAsProcess } from "./process.ts";
+import { serveWithFlags } from "./runServeLine.ts";
+import { hasServerVariables } from "./serve/command.ts";
 import { runServe } from "./serve/server.ts";
 import { gatherSettings } from "./serve/sources.ts";
 
@@ -40,42 +36,18 @@ function readReportedVersion(line: readonly string[]): EtcdVersion {
 
 /** @param line the arguments after the name of the program. */
 export async function runServer(line: readonly string[]): Promise<void> {
-  explainHangup(printWarning);
-  hideSecrets();
-  const isPlainEtcd = line.length === 0 && programName(process.argv) === "etcd";
-  const args = isPlainEtcd ? ["serve"] : withHelpAsFlag(line);
-  // Continue if the reader of the output has exited.
-  for (const stream of [process.stdout, process.stderr]) stream.on("error", () => undefined);
-
-  const isDev = args[0] === "dev";
-  try {
+  const args = withHelpAsFlag(line);
+  const run = async (): Promise<void> => {
     if (requestsVersion(args)) printVersions(args);
     else if (requestsHelp(args)) process.stdout.write(formatServerHelp(args));
     else await dispatch(args);
-  } catch (error) {
-    if (
-      error instanceof StartError ||
-      error instanceof ConfigError ||
-      error instanceof DataDirError ||
-      error instanceof FileError
-    ) {
-      // etcd has another text for this error, so none of its scripts reads this one.
-      if (reportsPortInUse(error.message)) fitErrorsToTerminal();
-      printError(error.message);
-      // Only the server imitates the exit codes of etcd.
-      process.exit(error instanceof ConfigError && !isDev ? error.exitCode : 1);
-    }
-    throw error;
-  }
+  };
+  await runAsProcess(run, { isDev: args[0] === "dev" });
 }
 
 async function dispatch(args: readonly string[]): Promise<void> {
   const [word, ...rest] = args;
-  const flags = serverArguments(args, process.env);
-  if (flags !== undefined) {
-    const environment = withoutImageDefault(process.env);
-    return runServe({ settings: gatherSettings({ args: flags, environment }) });
-  }
+  if (word === undefined && hasServerVariables(process.env)) return serveWithFlags([]);
 
   // Scripts for etcd, such as its own tests, read the errors of its commands through a terminal.
   if (word !== "gateway") fitErrorsToTerminal();

@@ -1,6 +1,6 @@
 // Mirrors, snapshots, and the modules that a put loads.
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import { readdirSync, readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -115,10 +115,43 @@ test("put loads no large Node.js modules and supports every output format", asyn
 
   const loaded = put();
   assert.match(loaded, /^OK\n.*NativeModule net\b/);
-  assert.doesNotMatch(loaded, /NativeModule (http2?|tls|crypto|zlib|child_process)\b/);
+  assert.doesNotMatch(
+    loaded,
+    /NativeModule (http2?|tls|crypto|zlib|child_process|internal\/perf\/performance)\b/,
+  );
 
   assert.match(put("-w", "json", "--user=a:b", "--dial-timeout=60s"), /^\{"header"/);
   assert.match(put("-w", "fields"), /^"ClusterID"/);
+});
+
+test("the small script of put, get and del prints what the source does", async () => {
+  await using server = await Server.start({ members: 1 });
+  await ownCtl({ args: ["put", "a", "1", `--endpoints=${server.endpoints}`] });
+
+  for (const [tool, line] of [
+    ["quorlet", "put --help"],
+    ["quorlet", "get a --prefx"],
+    ["quorlet", "get a --prefix --stream"],
+    ["etcdctl", "get a -w table"],
+    ["etcdctl", "del b --prev-kv"],
+    ["etcdutl", "get a"],
+  ] as const) {
+    const args = [...line.split(" "), `--endpoints=${server.endpoints}`];
+    const alias = tool === "quorlet" ? [] : [tool.replace("etcd", "")];
+    const expected = await ownCtl({ tool, args });
+
+    const { status, stdout, stderr } = spawnSync(process.execPath, [
+      serverEntry,
+      ...alias,
+      ...args,
+    ]);
+
+    assert.deepEqual(
+      [status, `${stdout}`, `${stderr}`],
+      [expected.code, `${expected.stdout}`, expected.stderr],
+      line,
+    );
+  }
 });
 
 test("snapshot save keeps a file that the new snapshot does not supersede", async () => {

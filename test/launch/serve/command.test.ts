@@ -5,34 +5,39 @@ import { defaultRequestLimits } from "../../../src/base/requestLimits.ts";
 import { completions } from "../../../src/cli/catalog/complete.ts";
 import { devFlags, serverFlags } from "../../../src/commandLine/catalog/serverFlags.ts";
 import type { ServerFlagTable } from "../../../src/commandLine/flags/serverFlag.ts";
-import { type DevConfig, devConfig } from "../../../src/launch/dev/dev.ts";
-import { devHelpText, serveHelpText } from "../../../src/launch/help.ts";
 import {
+  findServeFlags,
   requestsHelp,
   requestsVersion,
-  serverArguments,
-} from "../../../src/launch/serve/command.ts";
+} from "../../../src/commandLine/serverLine.ts";
+import { type DevConfig, devConfig } from "../../../src/launch/dev/dev.ts";
+import { devHelpText, serveHelpText } from "../../../src/launch/help.ts";
+import { hasServerVariables } from "../../../src/launch/serve/command.ts";
 import type { ServeConfig } from "../../../src/launch/serve/serve.ts";
 import { addressText, parseAddress } from "../../../src/net/address.ts";
 import { sharedSettings } from "../../../src/server/metrics/doctorFamilies.ts";
 import { serverSettings } from "../../../src/server/settings.ts";
 import { parseConfig } from "./given.ts";
 
-/** What one member runs with; undefined when the command is another one. */
-function server(args: readonly string[], environment = {}): ServeConfig | undefined {
-  const found = serverArguments(args, environment);
-  return (
-    found &&
-    parseConfig({ args: found, environment, readFile: () => assert.fail("no file is named") })
-  );
-}
+const server = (args: readonly string[]): ServeConfig =>
+  parseConfig({ args, environment: {}, readFile: () => assert.fail("no file is named") });
+
+const serveFlagsOf = (program: string, ...args: readonly string[]) =>
+  findServeFlags(["node", `/usr/bin/${program}`, ...args]);
 
 test("the server starts if only flags or only environment variables are given", () => {
-  assert.equal(server(["-name=a"])?.name, "a");
-  assert.equal(server(["serve", "--name=a"])?.name, "a");
-  assert.equal(server([], { ETCD_NAME: "a" })?.name, "a");
-  assert.equal(server([], { HOME: "/", ETCD_PORT: "tcp://10.0.0.1:2379" }), undefined);
-  assert.equal(server(["dev"], { ETCD_NAME: "a" }), undefined);
+  assert.deepEqual(serveFlagsOf("quorlet", "-name=a"), ["-name=a"]);
+  assert.deepEqual(serveFlagsOf("quorlet", "serve", "--name=a"), ["--name=a"]);
+  assert.deepEqual(serveFlagsOf("etcd"), []);
+  assert.ok(hasServerVariables({ ETCD_NAME: "a" }));
+  assert.ok(!hasServerVariables({ HOME: "/", ETCD_PORT: "tcp://10.0.0.1:2379" }));
+});
+
+test("other commands, the help and the version do not select the script of serve", () => {
+  assert.equal(serveFlagsOf("quorlet"), undefined);
+  for (const line of ["dev", "init", "help serve", "serve -h", "--help", "--name a --version"]) {
+    assert.equal(serveFlagsOf("etcd", ...line.split(" ")), undefined, line);
+  }
 });
 
 test("a help flag works in any position, and bench has its own help", () => {
@@ -125,7 +130,7 @@ test("the flags of dev override its defaults", () => {
 });
 
 test("--cors=* opens the JSON API, and /v1/ws only in dev", () => {
-  const { cors, socketCors } = server(["--cors=*"])?.clients.listeners ?? {};
+  const { cors, socketCors } = server(["--cors=*"]).clients.listeners ?? {};
   assert.deepEqual({ cors, socketCors }, { cors: ["*"], socketCors: [] });
   assert.deepEqual(devConfig(["--cors=*"]).cors, ["*"]);
 });
@@ -157,9 +162,9 @@ test("every flag that dev shares with the server produces the same option", () =
   const args = Object.entries(samples).map(([name, [value]]) => `--${name}=${value}`);
   const served: Readonly<Record<string, unknown>> = {
     ...server(args),
-    ...server(args)?.settings,
-    ...server(args)?.clients.listeners,
-    clientConnectionsMax: server(args)?.clients.listeners.connectionsMax,
+    ...server(args).settings,
+    ...server(args).clients.listeners,
+    clientConnectionsMax: server(args).clients.listeners.connectionsMax,
   };
 
   for (const [, option] of Object.values(samples)) {
