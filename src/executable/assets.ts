@@ -1,5 +1,6 @@
 // The files inside the executable. Their paths begin with that of the executable, as if it were the
 // folder of the bundle, so no real file can have such a path.
+import type { Place } from "./packs.ts";
 
 const path = process.getBuiltinModule("node:path");
 const sea = process.getBuiltinModule("node:sea");
@@ -15,11 +16,9 @@ process.execPath = String(threads.getEnvironmentData(pathKey));
 export const root = `${process.execPath}/`;
 export const rootUrl: string = pathToFileURL(root).href;
 
-// Node gets all files as one, because at each start it touches a page of every file that it has.
-const contents = sea.getRawAsset("contents");
-const index: Readonly<Record<string, readonly [offset: number, length: number]>> = JSON.parse(
-  sea.getAsset("index", "utf8"),
-);
+const index: Readonly<Record<string, Place>> = JSON.parse(sea.getAsset("index", "utf8"));
+/** V8 counts each buffer of a pack as allocated memory, so a thread creates only one. */
+const packs = new Map<string, ArrayBuffer>();
 
 export const listAssets = (): readonly string[] => Object.keys(index);
 
@@ -32,7 +31,9 @@ export function findAsset(file: string | URL): string | undefined {
 
 /** @returns a view of the mapped executable, which is read-only. */
 export function readAsset(name: string): Buffer {
-  const range = index[name];
-  if (range === undefined) throw new Error(`the executable does not contain ${name}`);
-  return Buffer.from(contents, ...range);
+  const place = index[name];
+  if (place === undefined) throw new Error(`the executable does not contain ${name}`);
+
+  const [pack, offset, length] = place;
+  return Buffer.from(packs.getOrInsertComputed(pack, sea.getRawAsset), offset, length);
 }

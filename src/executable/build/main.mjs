@@ -7,6 +7,7 @@ import { basename, join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 import { readSource } from "../../base/loader/scriptFiles.ts";
+import { assignPlaces } from "../packs.ts";
 import { writeNotices } from "./notices.mjs";
 import { bundlePackages } from "./packages.mjs";
 import { checkSystemLibraries, copyStripped } from "./systemLibraries.mjs";
@@ -67,22 +68,22 @@ async function bundleEntry() {
   });
 }
 
-/** Writes the two files that assets.ts reads. */
+/** Writes the packs and their index, which assets.ts reads. */
 function packAssets() {
-  const contents = join(scratch.path, "contents");
-  /** @type {Record<string, [offset: number, length: number]>} */
-  const ranges = {};
-  let offset = 0;
-  for (const file of listFiles()) {
-    const bytes = fs.readFileSync(file);
-    fs.appendFileSync(contents, bytes);
-    ranges[relative(assets, file)] = [offset, bytes.length];
-    offset += bytes.length;
-  }
-
+  const lengths = new Map(
+    listFiles().map((file) => [relative(assets, file), fs.statSync(file).size]),
+  );
+  const places = assignPlaces(lengths);
   const index = join(scratch.path, "index");
-  fs.writeFileSync(index, JSON.stringify(ranges));
-  return { contents, index };
+  fs.writeFileSync(index, JSON.stringify(places));
+
+  /** @type {Record<string, string>} */
+  const paths = { index };
+  for (const [name, [pack]] of Object.entries(places)) {
+    paths[pack] = join(scratch.path, pack);
+    fs.appendFileSync(paths[pack], fs.readFileSync(join(assets, name)));
+  }
+  return paths;
 }
 
 function writeExecutable() {
