@@ -77,6 +77,16 @@ async function reportsDiskFault(cluster: Cluster, expected: RegExp): Promise<voi
 test("doctor counts a voter with a hung disk as failed", async () => {
   await using cluster = await Cluster.start({ members: 3 });
   cluster.faults.hangDisk("m3");
+  await cluster.faults.applied();
+
+  // Until m3 has noticed the fault, doctor may read through it, and then waits for its timeout.
+  const client = cluster.client();
+  await retryTransient(async () => {
+    await client.put("a", "0", { timeoutMs: 1_000 }).catch(() => {});
+    const health = await fetch(`http://${cluster.endpoints[2]}/health`);
+    assert.match(await health.text(), /DISK STALLED/);
+  }, "m3 notices its hung disk");
+
   await reportsDiskFault(cluster, /survive 0 more.*m3 has a disk that does not complete writes/s);
 });
 

@@ -25,6 +25,9 @@ const errorOnlyPaths = [
   ...["add", "get", "delete", "grant", "revoke"].map((name) => `/v3/auth/role/${name}`),
 ];
 
+/** etcd lacks these paths. test/client/increment.test.ts tests them. */
+const ownPaths = ["/v3/kv/increment"];
+
 /** What one side learnt on its way: ids are each cluster's own. */
 interface KnownIds {
   self: string;
@@ -379,6 +382,7 @@ test("every gateway path responds to valid and invalid requests as etcd does", {
   assert.equal(differences.join("\n"), "");
 
   const lacking = [...jsonPaths.keys()]
+    .filter((path) => !ownPaths.includes(path))
     .flatMap((path) =>
       errorOnlyPaths.includes(path) ? [`${path} wrong`] : [`${path} right`, `${path} wrong`],
     )
