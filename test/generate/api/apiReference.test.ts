@@ -46,6 +46,13 @@ test("a method shows its signature, its options and the fields of its result", (
   }
 });
 
+test("a method names the options that an earlier one has described, and links to it", () => {
+  assert.ok(findSection("client.lock").includes("The seconds until others can take over"));
+  assert.ok(
+    findSection("client.tryLock").includes("- `ttl`, `lease`, as in [`client.lock`](#clientlock)."),
+  );
+});
+
 test("a method omits the options that have no effect", () => {
   assert.doesNotMatch(findSection("client.get"), /limit|sortBy|repeatable/);
 });

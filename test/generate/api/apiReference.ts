@@ -27,18 +27,18 @@ export function formatPage(page: Page, all: readonly Declaration[]): string {
 
   const own = all.filter((declaration) => findHome(catalog, declaration) === page);
   const optionTypes = own.filter((type) => !catalog.findPage(type.name) && isOptionType(type));
+  const writer = new SectionWriter(catalog, page);
   const contents = page.chapters.map(({ title }) => `[${title}](#${anchorOf(title)})`);
 
   return blocks(
     page.introduction,
     `**Contents:** ${contents.join(", ")}.`,
-    ...page.chapters.map((chapter) => formatChapter(catalog, page, chapter)),
+    ...page.chapters.map((chapter) => formatChapter(catalog, writer, chapter)),
     formatOptionTypes(optionTypes),
   );
 }
 
-function formatChapter(catalog: Catalog, page: Page, { title, names }: Chapter): string {
-  const writer = new SectionWriter(catalog, page);
+function formatChapter(catalog: Catalog, writer: SectionWriter, { title, names }: Chapter): string {
   const sections = names.map((key) => {
     const [name = "", method] = key.split(".");
     const declaration = catalog.find(name);

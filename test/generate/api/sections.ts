@@ -23,9 +23,12 @@ const codeBlock = (lines: readonly string[]): string =>
 
 const indent = (lines: readonly string[]): string[] => lines.map((line) => `  ${line}`);
 
+/** Writes the sections of one page, which must be formatted in their order. */
 export class SectionWriter {
   readonly #catalog: Catalog;
   readonly #page: Page;
+  /** The link to the method whose section has described an option, by the option's ID. */
+  readonly #describedOptions = new Map<string, string>();
 
   constructor(catalog: Catalog, page: Page) {
     this.#catalog = catalog;
@@ -128,16 +131,28 @@ export class SectionWriter {
     if (unknown.length > 0) throw new Error(`${callee} has no option ${unknown.join(", ")}`);
 
     const shown = fields.filter(({ name }) => !hidden.includes(name));
-    const own = shown.filter((field) => this.#findSharedType(field) === "");
+    const specific = shown.filter((field) => this.#findSharedType(field) === "");
+    const own = specific.filter(({ id }) => !this.#describedOptions.has(id));
     own.sort((first, second) => Number(limitsWait(first)) - Number(limitsWait(second)));
+    const repeated = groupsOf(specific, ({ id }) => this.#describedOptions.get(id) ?? "")
+      .filter(([link]) => link !== "")
+      .map(([link, group]) => formatReferral(group, link));
     const shared = groupsOf(shown, (field) => this.#findSharedType(field))
       .filter(([type]) => type !== "")
       .map(([type, group]) => this.#formatShared(type, group));
 
-    if (own.length === 0) return [`- ${code(parameter)}: ${shared.join(" ")}`];
+    for (const { id } of own) {
+      this.#describedOptions.set(id, `[${code(callee)}](#${anchorOf(callee)})`);
+    }
+
+    const referrals = [...repeated, ...shared];
+    if (own.length === 0 && referrals.length === 1) {
+      return [`- ${code(parameter)}: ${referrals[0]}`];
+    }
+
     const items = [
       ...this.#listFields(own, { areOptions: true }),
-      ...shared.map((text) => `- ${text}`),
+      ...referrals.map((text) => `- ${text}`),
     ];
     return [`- ${code(parameter)}`, ...indent(items)];
   }
@@ -152,7 +167,7 @@ export class SectionWriter {
     const link = this.#catalog.link(type, this.#page);
     const namesMax = 10;
     if (fields.length > namesMax) return `All of ${link}.`;
-    return `${codeList(fields.map(({ name }) => name))}, as in ${link}.`;
+    return formatReferral(fields, link);
   }
 
   /** Lists the fields of a result, or only their names if its type has a section. */
@@ -227,6 +242,10 @@ export class SectionWriter {
   #formatLine(text: string): string {
     return this.#formatText(text.replaceAll(/\s+/g, " ").trim());
   }
+}
+
+function formatReferral(fields: readonly Field[], link: string): string {
+  return `${codeList(fields.map(({ name }) => name))}, as in ${link}.`;
 }
 
 const limitsWait = ({ name }: Field): boolean => name === "timeoutMs" || name === "signal";
