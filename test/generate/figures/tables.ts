@@ -166,10 +166,6 @@ function tabulateGoClient(columns: Columns): string {
   return table(["Writers", ...headings], rows);
 }
 
-function goClientSummaryTable(): string {
-  return tabulateGoClient({ "ratio of QPS": (runs) => formatRatio(runs, figures.perSec) });
-}
-
 function goClientRateTable(): string {
   return tabulateGoClient({
     QPS: (runs) => formatBoth(runs, figures.perSec),
@@ -240,12 +236,9 @@ export const figureTables: Readonly<Record<string, () => string>> = {
   cost: costTable,
   idle: idleTable,
   "long-load": longLoadTable,
-  "go-client-summary": goClientSummaryTable,
   "go-client-rate": goClientRateTable,
   "go-client-latency": goClientLatencyTable,
   hardware: hardwareTable,
-  "failover-summary": () =>
-    tabulateOutages([...directFaults, "gateway-leader-killed", "gateway-leader-cut-off"]),
   failover: () => tabulateOutages([...directFaults, ...gatewayFaults]),
   maintenance: maintenanceTable,
   tunnel: tunnelTable,
