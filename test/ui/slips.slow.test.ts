@@ -50,7 +50,7 @@ test("the dashboard destroys nothing by accident", { skip }, async (t) => {
     await tab.waitForText("new", "Value");
 
     await tab.confirm();
-    await tab.waitForText("Another client changed the key.");
+    await tab.waitForText("Nothing was written, because the key was changed meanwhile.");
     assert.equal((await client.get("changing"))?.text(), "new");
   });
 
@@ -92,6 +92,53 @@ test("the dashboard destroys nothing by accident", { skip }, async (t) => {
     assert.ok(await client.get("leased"));
   });
 
+  await t.test("a lease that gets keys during the question is not revoked", async () => {
+    await using lease = await client.lease({ ttl: 600 });
+    const attach = (key: string) => client.put(key, "", { lease: lease.id });
+    await page.goto(`${url}/leases/${leaseIdText(lease.id)}`);
+    await tab.button("Revoke").click();
+    await tab.waitForText("which has no keys?");
+
+    await attach("attached/first");
+    await tab.confirm();
+    await tab.waitForText(/^Nothing was revoked.* and delete its 1 key\?$/);
+    assert.equal(await tab.focusedName(), "Cancel");
+
+    // The question does not cover another key, although the count is the same.
+    await client.delete("attached/first");
+    await attach("attached/second");
+    await tab.confirm();
+    await page.getByRole("dialog").waitFor();
+    assert.ok(await client.get("attached/second"));
+
+    await tab.confirm();
+    await tab.waitForText("does not exist.");
+    assert.equal(await client.get("attached/second"), undefined);
+  });
+
+  await t.test("a key that was permanent gets an earlier lease only by choice", async () => {
+    await using lease = await client.lease({ ttl: 600 });
+    await client.put("promoted", "leased", { lease: lease.id });
+    await client.put("promoted", "permanent");
+    await openKey("promoted");
+    await tab.button(/created$/).click();
+
+    for (const [choice, expected] of [
+      ["Yes, without a lease", 0n],
+      ["Yes, with the lease", lease.id],
+    ] as const) {
+      await client.delete("promoted");
+      await tab.waitForText("This key does not exist.");
+      await tab.button("Restore").click();
+      await tab.waitForText(`This revision had the lease ${leaseIdText(lease.id)}`);
+      assert.equal(await client.get("promoted"), undefined);
+
+      await tab.button(choice).click();
+      await tab.waitForText("leased", "Value");
+      assert.equal((await client.get("promoted"))?.lease, expected);
+    }
+  });
+
   await t.test("a restored key gets its lease, or else the page asks", async () => {
     const lease = await client.lease({ ttl: 600 });
     await client.put("lock", "first");
@@ -121,20 +168,29 @@ test("the dashboard destroys nothing by accident", { skip }, async (t) => {
     await client.put("session", "old", { lease: lease.id });
     await openKey("session");
 
-    async function overwriteAfter(deletion: () => Promise<unknown>, text: string): Promise<void> {
+    async function saveAfter(deletion: () => Promise<unknown>, text: string): Promise<void> {
       await tab.button("Edit").click();
       await tab.field("New value").fill(text);
       await deletion();
       await tab.button("Save").click();
-      await tab.button("Overwrite").click();
     }
 
-    await overwriteAfter(() => client.delete("session"), "leased");
+    async function deleteOnPage(): Promise<void> {
+      await tab.button("Delete").click();
+      await tab.confirm();
+      await tab.button("Create").waitFor();
+    }
+
+    await saveAfter(deleteOnPage, "leased");
+    await tab.waitForText("Not saved: the key was deleted while you were editing.");
+    await tab.button("Overwrite").click();
     await tab.waitForText("leased", "Value");
     assert.equal((await client.get("session"))?.lease, lease.id);
     await tab.waitForText(lease.id.toString(16));
 
-    await overwriteAfter(() => lease.revoke(), "permanent");
+    await saveAfter(() => lease.revoke(), "permanent");
+    await tab.waitForText(`Not saved: the lease ${leaseIdText(lease.id)} ended`);
+    await tab.button("Overwrite").click();
     await tab.waitForText("It will never expire");
     assert.equal(await client.get("session"), undefined);
     await tab.confirm();
@@ -215,7 +271,7 @@ test("the dashboard destroys nothing by accident", { skip }, async (t) => {
     await tab.button("Delete").click();
     await client.put("held", "theirs");
     await tab.confirm();
-    await tab.waitForText("Another client changed the key.");
+    await tab.waitForText("Nothing was written, because the key was changed meanwhile.");
     await tab.waitForText("theirs", "Value");
 
     await tab.button("Edit").click();

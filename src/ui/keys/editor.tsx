@@ -16,7 +16,7 @@ import {
   isJson,
 } from "../text/valueText.ts";
 import { Difference } from "./difference.tsx";
-import { isOwnChange, putIfUnchanged, type Seen } from "./guardedWrite.ts";
+import { type Conflict, isOwnChange, putIfUnchanged, type Seen } from "./guardedWrite.ts";
 import { discardEdit, unsavedEdit } from "./unsavedEdit.ts";
 
 interface EditorProps {
@@ -35,7 +35,7 @@ export function Editor({ client, seen, onSaved, onClose }: EditorProps) {
   const [isTextRefused, setTextRefused] = useState(false);
   const value = useMemo(() => encodeDraft(draft), [draft]);
   const wasJson = useMemo(() => isJson(utf8Text(before)), []);
-  const [conflict, setConflict] = useState<Seen>();
+  const [conflict, setConflict] = useState<Conflict>();
   const [formerLease, setFormerLease] = useState(initial.pair?.lease ?? 0n);
   /** The version that a failed Save or Overwrite has replaced after all. */
   const ownBase = [initial, conflict].find((base) => base && isOwnChange(base, seen));
@@ -122,9 +122,7 @@ export function Editor({ client, seen, onSaved, onClose }: EditorProps) {
       {hasTakenEffect && <p class="note">Your earlier Save has taken effect.</p>}
       {conflict && !hasTakenEffect && (
         <>
-          <Problem
-            text={`Not saved: another client ${conflict.pair ? "changed" : "deleted"} the key while you were editing.`}
-          />
+          <Problem text={`Not saved: ${conflict.reason} while you were editing.`} />
           <Difference
             label="Conflicting change"
             before={before}

@@ -5,30 +5,37 @@ import type { ComponentChild } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { Button } from "./inputs.tsx";
 
-interface Question {
+interface Question<Verb extends string> {
   readonly text: ComponentChild;
-  /** The verb on the button that confirms. */
-  readonly verb: string;
+  /** The verbs on the buttons that confirm. */
+  readonly verbs: readonly Verb[];
 }
 
-interface OpenQuestion extends Question {
-  readonly resolve: (isConfirmed: boolean) => void;
+interface OpenQuestion extends Question<string> {
+  readonly resolve: (verb: string | undefined) => void;
 }
 
 const open = signal<OpenQuestion | undefined>(undefined);
 
-/** @returns whether the user has confirmed. A later question cancels an open one. */
-export function ask(question: Question): Promise<boolean> {
-  answer(false);
+/** @returns whether the user has confirmed. */
+export async function ask(question: { text: ComponentChild; verb: string }): Promise<boolean> {
+  return (await askWhich({ text: question.text, verbs: [question.verb] })) !== undefined;
+}
+
+/** @returns undefined if the user has cancelled. A later question cancels an open one. */
+export function askWhich<Verb extends string>(question: Question<Verb>): Promise<Verb | undefined> {
+  cancel();
   return new Promise((resolve) => {
-    open.value = { ...question, resolve };
+    open.value = { ...question, resolve: (verb) => resolve(verb as Verb | undefined) };
   });
 }
 
-function answer(isConfirmed: boolean): void {
-  open.peek()?.resolve(isConfirmed);
+function answer(verb: string | undefined): void {
+  open.peek()?.resolve(verb);
   open.value = undefined;
 }
+
+const cancel = (): void => answer(undefined);
 
 /** Shows the open question. Removing this component cancels it. */
 export function QuestionDialog() {
@@ -43,7 +50,7 @@ export function QuestionDialog() {
     addEventListener("pointerdown", onPointerDown);
     return () => {
       removeEventListener("pointerdown", onPointerDown);
-      answer(false);
+      cancel();
     };
   }, []);
 
@@ -57,17 +64,19 @@ export function QuestionDialog() {
   }, [question]);
 
   return (
-    <dialog ref={dialog} aria-labelledby="question" onCancel={() => answer(false)}>
+    <dialog ref={dialog} aria-labelledby="question" onCancel={cancel}>
       {question && (
         <div class="card">
           <p id="question">{question.text}</p>
           <div class="row">
-            <Button autofocus onPress={() => answer(false)}>
+            <Button autofocus onPress={cancel}>
               Cancel
             </Button>
-            <Button class="danger apart" onPress={() => answer(true)}>
-              Yes, {question.verb}
-            </Button>
+            {question.verbs.map((verb) => (
+              <Button key={verb} class="danger apart" onPress={() => answer(verb)}>
+                Yes, {verb}
+              </Button>
+            ))}
           </div>
         </div>
       )}

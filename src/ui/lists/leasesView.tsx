@@ -5,6 +5,7 @@ import { toLatin1 } from "../../base/bytes.ts";
 import { errLeaseNotFound } from "../../base/errors.ts";
 import { leaseIdText } from "../../base/text/leaseIdText.ts";
 import { durationText } from "../../base/time/duration.ts";
+import type { Client } from "../../client/client.ts";
 import type { LeaseEntry } from "../../protocol/inspect/protocol.ts";
 import { Button } from "../kit/inputs.tsx";
 import { Card, Empty, KeyLink, Problem, ShowMore, Table } from "../kit/parts.tsx";
@@ -54,14 +55,11 @@ export function LeasesView({ session, subject }: ViewProps) {
     void reload();
   }
 
-  async function revoke({ id, keyCount }: LeaseEntry): Promise<void> {
-    const effect =
-      keyCount === 0 ? "which has no keys" : `and delete its ${counted(keyCount, "key")}`;
-    const text = `Revoke the lease ${leaseIdText(BigInt(id))}, ${effect}?`;
-    if (!(await ask({ text, verb: "revoke" }))) return;
+  async function revoke(id: bigint): Promise<void> {
+    if (!(await confirmRevocation(session.client, id))) return;
 
     try {
-      await session.client.revokeLease(BigInt(id));
+      await session.client.revokeLease(id);
     } catch (error) {
       // An earlier attempt may have taken effect.
       if (errorMessage(error) !== errLeaseNotFound.message) throw error;
@@ -113,7 +111,10 @@ export function LeasesView({ session, subject }: ViewProps) {
               {!writable.isEmpty && (
                 <td>
                   {lease.keys.every((key) => writable.has(key)) && (
-                    <Button class="danger" onPress={() => action.run(() => revoke(lease))}>
+                    <Button
+                      class="danger"
+                      onPress={() => action.run(() => revoke(BigInt(lease.id)))}
+                    >
                       Revoke
                     </Button>
                   )}
@@ -125,6 +126,31 @@ export function LeasesView({ session, subject }: ViewProps) {
       )}
     </Card>
   );
+}
+
+/**
+ * A revocation cannot be conditional. The keys are therefore read again after the user's response,
+ * and the question is repeated if it did not cover all of them.
+ */
+async function confirmRevocation(client: Client, id: bigint): Promise<boolean> {
+  async function readKeys(): Promise<ReadonlySet<string>> {
+    const { keys } = await client.timeToLive(id, { keys: true });
+    return new Set(keys.map((key) => toLatin1(key)));
+  }
+
+  let keys = await readKeys();
+  let preface = "";
+  while (true) {
+    const effect =
+      keys.size === 0 ? "which has no keys" : `and delete its ${counted(keys.size, "key")}`;
+    const text = `${preface}Revoke the lease ${leaseIdText(id)}, ${effect}?`;
+    if (!(await ask({ text, verb: "revoke" }))) return false;
+
+    const confirmed = keys;
+    keys = await readKeys();
+    if (keys.isSubsetOf(confirmed)) return true;
+    preface = "Nothing was revoked, because keys were attached meanwhile. ";
+  }
 }
 
 interface LeaseProps {
