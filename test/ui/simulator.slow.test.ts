@@ -95,6 +95,19 @@ test("the simulator runs in the browser", { skip }, async (t) => {
     await tab.card("Events").getByText("is leader in term").nth(1).waitFor();
   });
 
+  await t.test("the address holds the step, and another run does not inherit it", async () => {
+    await page.goto(page.url().replace(/(\?.*)?$/, "?step=40"));
+    await tab.waitForText("Step 40 of");
+    await tab.button("Step").click();
+    await page.waitForURL(/\?step=41$/);
+
+    await using copy = await Tab.open(browser, page.url());
+    await copy.waitForText("Step 41 of");
+
+    await run("none");
+    await page.waitForURL(/\/none$/);
+  });
+
   await t.test("a seed produces the same trace in the browser as in Node.js", async () => {
     for (let seed = 1, compared = 0; compared < seedCount; seed++) {
       const lines = traceOf(seed);
@@ -114,16 +127,30 @@ test("the simulator runs in the browser", { skip }, async (t) => {
     await tab.waitForText("The seed must be a non-negative integer.");
   });
 
-  await t.test("a failed run opens at the failing step", async () => {
-    // No seed fails with correct code, so the worker returns a run with an injected bug.
-    const body = `postMessage(${JSON.stringify(failedRun())})`;
-    await page.route("**/simulator.js", (route) =>
-      route.fulfill({ contentType: "text/javascript", body }),
-    );
-
+  await t.test("a seed that fails opens at the failing step", async () => {
+    // No seed fails with correct code, so the browser receives a Raft whose quorum is one member.
+    await page.route("**/simulator.js", async (route) => {
+      const script = await (await route.fetch()).text();
+      const body = script.replaceAll(/Math\.floor\([\w$]+\/2\)\+1/g, "1");
+      await route.fulfill({ contentType: "text/javascript", body });
+    });
     await page.reload();
-    await run(1);
-    await tab.waitForText(/Failed at .* throws Error: planted/);
+
+    // The bug has no effect on a seed with one member.
+    let failure: string | undefined;
+    for (let seed = 1; failure === undefined; seed++) {
+      assert.ok(seed <= 50, "a seed finds the bug");
+      if (traceOf(seed) === undefined) continue;
+
+      await run(seed);
+      await tab.card(`Seed ${seed}`).waitFor();
+      failure = await page.evaluate<string | undefined>("recording.failure");
+    }
+
+    const alert = (await page.getByRole("alert").textContent()) ?? "";
+    assert.equal(alert.replace(/^Failed at [\d.]+ s\. /, ""), failure);
     await tab.waitForText(/Step ([\d,]+) of \1 /);
+    await tab.waitForText(failure, "Trace");
+    assert.equal(await page.getByText("all checks passed").count(), 0);
   });
 });

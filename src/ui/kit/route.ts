@@ -68,6 +68,9 @@ export function followAddress(mayLeave: () => boolean): void {
 /** A state that the address holds. Changing it adds no history entry. */
 export function useOption(name: string, fallback: string): [string, (value: string) => void] {
   function set(value: string): void {
+    // The browser has moved to another entry, and has yet to report it.
+    if (history.state !== shown.position && location.hash !== shown.hash) return;
+
     const { view, subject } = route.value;
     const options = { ...route.value.options, [name]: value };
     if (value === fallback) delete options[name];

@@ -10,9 +10,10 @@ import { collectLeaderTerms, positionAt } from "../drawing/story.ts";
 import { Timeline } from "../drawing/timeline.tsx";
 import { Choice, Select } from "../kit/inputs.tsx";
 import { Card, Problem, Scroller } from "../kit/parts.tsx";
-import { recallDetail, useDetail, useKeptState } from "../kit/route.ts";
+import { useKeptState } from "../kit/route.ts";
 import { numberText } from "../text/numbers.ts";
-import { type Playback, usePlayback } from "./playback.ts";
+import { useAddressedPlayback } from "./addressedPlayback.ts";
+import type { Playback } from "./playback.ts";
 
 const speeds = [0.01, 0.05, 0.2, 1, 3];
 /**
@@ -33,10 +34,8 @@ export function Player({
   const { steps, chapters, failure, droppedSteps } = recording;
   const last = steps.length - 1;
   const [speed, setSpeed] = useKeptState("speed", 0.2);
-  const opening = recallDetail<number>("step") ?? (failure === undefined ? 0 : last);
-  const playback = usePlayback(steps, { start: opening, speed });
+  const playback = useAddressedPlayback(recording, speed);
   const { position, from, atMs, isPlaying, go } = playback;
-  useDetail("step", position);
   const [leaderTerms, events] = useMemo(
     () => [collectLeaderTerms(steps), deriveClusterEvents(steps)] as const,
     [steps],

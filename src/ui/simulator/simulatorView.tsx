@@ -17,10 +17,13 @@ export function SimulatorView({ subject }: { readonly subject: string }) {
 
   return (
     <>
-      <Form class="row runs" onSubmit={() => location.assign(formatHref("simulator", seed.trim()))}>
+      <Form
+        class="row runs"
+        onSubmit={() => location.assign(formatHref("simulator", seed.trim(), {}))}
+      >
         <p class="muted">
           The server's Raft code runs in your browser on a simulated network.{" "}
-          {subject !== "" && <a href={formatHref("simulator", "")}>Take the tour</a>}
+          {subject !== "" && <a href={formatHref("simulator", "", {})}>Take the tour</a>}
         </p>
         <Field
           label="Seed"
