@@ -132,6 +132,29 @@ test("the dashboard shows the data as it is", { skip }, async (t) => {
     await tab.button(/version 6$/).waitFor();
   });
 
+  await t.test("on a phone, similar keys show their difference, and fields stay wide", async () => {
+    const pod = "/registry/pods/kube-system/metrics-server-5d78c9869d-";
+    for (const suffix of ["abcde", "vwxyz"]) await client.put(pod + suffix, "");
+    const size = page.viewportSize() ?? assert.fail();
+    await page.setViewportSize({ width: 360, height: 740 });
+    await page.goto(`${url}/keys/?search=metrics-server`);
+
+    for (const suffix of ["abcde", "vwxyz"]) {
+      const ending = row(pod + suffix).getByText(suffix);
+      const isWhole = await ending.evaluate(
+        (part) => part.scrollWidth <= part.clientWidth && part.getBoundingClientRect().right < 360,
+      );
+      assert.ok(isWhole, suffix);
+    }
+
+    await tab.field("Prefix to delete").fill(pod);
+    await tab.button("Count keys").click();
+    await tab.button("Delete 2 keys").waitFor();
+    const { width } = (await tab.field("Prefix to delete").boundingBox()) ?? assert.fail();
+    assert.ok(width > 180, `the field is ${width} px wide`);
+    await page.setViewportSize(size);
+  });
+
   await t.test("the password field has the focus after a wrong password", async () => {
     const users = {
       root: { password: "r" },

@@ -147,6 +147,10 @@ test("the dashboard keeps the user's place", { skip }, async (t) => {
     await page.goto(`${url}/leases`);
     await tab.visit("Keys");
     for (const folder of [/^app\//, /^a,b\//, /^c\//, /^app\//]) await row(folder).click();
+    // A subfolder opens again with its folder.
+    await row(/^a,b\//).click();
+    await row(/^a,b\//).click();
+    await row("key").waitFor();
 
     await using copy = await Tab.open(browser, page.url());
     await copy.page.getByRole("treeitem", { name: "key" }).waitFor();
@@ -190,32 +194,97 @@ test("the dashboard keeps the user's place", { skip }, async (t) => {
     );
   }
 
-  await t.test("a list stands still while one of its keys has the focus", async () => {
-    for (const [view, card] of [
-      ["watch/live/", "Changes"],
-      ["cluster", "Changed keys"],
-    ] as const) {
-      await page.goto(`${url}/${view}`);
-      if (card === "Changes") await tab.waitForText("Waiting for a change…");
-      const links = tab.card(card).getByRole("link");
-      await client.put("live/focused", "");
-      await links.filter({ hasText: "live/focused" }).first().focus();
-      await tab.waitForText("Paused", card);
-      const shown = await links.allTextContents();
+  await t.test(
+    "a list stands still while one of its keys has the focus, and Tab leaves it",
+    async () => {
+      for (const [view, card, following] of [
+        ["watch/live/", "Changes", "List of watchers"],
+        ["cluster", "Changed keys", "Table of storage"],
+      ] as const) {
+        await page.goto(`${url}/${view}`);
+        if (card === "Changes") await tab.waitForText("Waiting for a change…");
+        const links = tab.card(card).getByRole("link");
+        await client.put("live/focused", "");
+        await links.filter({ hasText: "live/focused" }).first().focus();
+        await tab.waitForText("Paused", card);
+        const shown = await links.allTextContents();
 
-      await putMany("live/", 100, 60);
-      if (card === "Changes") await tab.waitForText("61 events");
-      else await waitForAppliedIndex();
-      assert.equal(await tab.focusedName(), "live/focused");
-      assert.deepEqual(await links.allTextContents(), shown);
+        await putMany("live/", 100, 60);
+        if (card === "Changes") await tab.waitForText("61 events");
+        else await waitForAppliedIndex();
+        assert.equal(await tab.focusedName(), "live/focused");
+        assert.deepEqual(await links.allTextContents(), shown);
 
-      await links.last().press("Tab");
-      await links
-        .filter({ hasText: /live\/1\d\d/ })
-        .first()
-        .waitFor();
-    }
+        await tab.card(following).waitFor();
+        await links.last().press("Tab");
+        await links
+          .filter({ hasText: /live\/1\d\d/ })
+          .first()
+          .waitFor();
+        assert.equal(await tab.focusedName(), following);
+      }
+    },
+  );
+
+  await t.test("an open comparison stays while it has the focus", async () => {
+    await page.goto(`${url}/watch/long/`);
+    await tab.waitForText("Waiting for a change…");
+    await client.put("long/value", "x".repeat(1_000));
+    await tab.card("Changes").locator("summary").press("Enter");
+    await tab.card("Changed value").waitFor();
+
+    await putMany("long/", 100, 60);
+    await tab.waitForText("61 events");
+    await page.keyboard.press("Tab");
+    await client.put("long/last", "");
+    await tab.waitForText("62 events");
+    assert.equal(await tab.focusedName(), "Changed value");
   });
+
+  await t.test(
+    "a long history keeps the chosen revision in sight, and is one tab stop",
+    async () => {
+      const write = (count: number) =>
+        Promise.all(Array.from({ length: count }, (_, i) => client.put("busy", `${i}`)));
+      const list = tab.card("List of revisions");
+      const chosen = list.getByRole("button", { pressed: true });
+
+      async function assertChosenInSight(): Promise<void> {
+        const outer = (await list.boundingBox()) ?? assert.fail();
+        const inner = (await chosen.boundingBox()) ?? assert.fail();
+        const offsetPx = inner.y + inner.height / 2 - outer.y;
+        assert.ok(offsetPx > 0 && offsetPx < outer.height, `at ${offsetPx} px of the list`);
+      }
+
+      await write(450);
+      await page.goto(`${url}/keys/busy`);
+      await chosen.press("End");
+      const oldest = await chosen.filter({ hasNotText: "version 450" }).innerText();
+      await tab.button("Older").click();
+      await chosen.filter({ hasNotText: "version 450" }).waitFor();
+      await assertChosenInSight();
+      const versionOf = (text: string): number => Number(/version (\d+)/.exec(text)?.[1]);
+      assert.equal(versionOf(await chosen.innerText()), versionOf(oldest) - 1);
+
+      await tab.button("Newest").click();
+      await tab.button(/version 441$/).click();
+      await page.keyboard.press("ArrowDown");
+      await chosen.filter({ hasText: "version 440" }).waitFor();
+      await page.reload();
+      await chosen.filter({ hasText: "version 440" }).waitFor();
+      await assertChosenInSight();
+
+      await list.focus();
+      for (let i = 0; i < 2; i++) await page.keyboard.press("Tab");
+      assert.equal(await tab.focusedName(), "Compare with");
+
+      // The chosen revision no longer belongs to the newest page.
+      await write(200);
+      await tab.button("Newest").waitFor();
+      assert.equal(await tab.focusedName(), "Compare with");
+      assert.match(await chosen.innerText(), /version 440/);
+    },
+  );
 
   await t.test("a reload keeps the choices of other views", async () => {
     await tab.visit("Usage");

@@ -10,7 +10,8 @@ const foldersMax = 20;
 interface AddressedFolders {
   /** The prefixes, in the order in which they were opened. */
   readonly folders: readonly string[];
-  setOpen(prefix: string, isOpen: boolean): void;
+  /** Writes the folders that are open now to the address. */
+  update(): void;
 }
 
 /** Also opens the folders of an address that the user has entered. */
@@ -19,13 +20,11 @@ export function useAddressedFolders(source: KeySource): AddressedFolders {
   const folders = text === "" ? [] : text.split(",").slice(-foldersMax).map(unescapeBytes);
   useLoaded((signal) => Promise.all(folders.map((one) => source.reveal(one, signal))), [text]);
 
-  function setOpen(prefix: string, isOpen: boolean): void {
-    const kept = folders.filter((folder) => !folder.startsWith(prefix));
-    if (isOpen) kept.push(prefix);
-
-    const names = kept.map((folder) => escapeBytes(folder).replaceAll(",", "\\x2c"));
+  function update(): void {
+    const open = source.listOpenFolders?.() ?? folders;
+    const names = open.map((folder) => escapeBytes(folder).replaceAll(",", "\\x2c"));
     setText(names.slice(-foldersMax).join(","));
   }
 
-  return { folders, setOpen };
+  return { folders, update };
 }

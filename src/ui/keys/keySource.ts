@@ -17,6 +17,8 @@ export interface Query {
 
 export interface KeySource {
   readonly tree: KeyTree;
+  /** The results of a search have no folders. */
+  listOpenFolders?(): readonly string[];
   /** Loads the row of a key, if that is cheap. */
   reveal(key: string, signal: AbortSignal): Promise<void>;
   /** Brings the rows that are in sight up to date. */
@@ -39,6 +41,7 @@ function createFolderSource(session: Session, { withDeleted, ...query }: Query):
 
   return {
     tree,
+    listOpenFolders: () => tree.listOpenFolders(separator),
     async reveal(key, signal) {
       tree.reveal(key, separator);
       await tree.loadUpTo(key, signal);

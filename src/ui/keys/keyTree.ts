@@ -61,13 +61,15 @@ export class KeyTree {
 
   /** Opens the folders that hold a key. */
   reveal(key: string, separator: string): void {
-    if (separator === "") return;
+    for (const prefix of listFoldersOf(key, separator)) this.#open(prefix);
+  }
 
-    let prefix = "";
-    for (const name of key.split(separator, revealedDepthMax).slice(0, -1)) {
-      prefix += name + separator;
-      this.#open(prefix);
-    }
+  /** Lists the open folders that no closed one hides, in the order in which they were opened. */
+  listOpenFolders(separator: string): readonly string[] {
+    const folders = this.#folders.value;
+    const isShown = (prefix: string): boolean =>
+      listFoldersOf(prefix, separator).every((parent) => folders.has(parent));
+    return [...folders.keys()].filter((prefix) => prefix !== "" && isShown(prefix));
   }
 
   /**
@@ -126,6 +128,19 @@ export class KeyTree {
       { id: `rest ${prefix}`, prefix, from: next, depth, entry: undefined, isOpen: false },
     ];
   }
+}
+
+/** Returns the prefixes of the folders that hold a key, the outermost first. */
+function listFoldersOf(key: string, separator: string): readonly string[] {
+  if (separator === "") return [];
+
+  const prefixes: string[] = [];
+  let prefix = "";
+  for (const name of key.split(separator, revealedDepthMax).slice(0, -1)) {
+    prefix += name + separator;
+    prefixes.push(prefix);
+  }
+  return prefixes;
 }
 
 /** Merges a new read into a listing. Later entries are kept only if they follow without a gap. */

@@ -1,16 +1,17 @@
 // Lists the revisions of a key, compares two of them, and restores an earlier value.
 
-import { useRef } from "preact/hooks";
+import { useLayoutEffect, useRef } from "preact/hooks";
 import { emptyBytes, fromLatin1 } from "../../base/bytes.ts";
 import type { KeyValue } from "../../client/kv/results.ts";
-import type { KeyRevision } from "../../protocol/inspect/protocol.ts";
+import type { KeyRevision, ResponseOf } from "../../protocol/inspect/protocol.ts";
 import { Button, Select } from "../kit/inputs.tsx";
-import { Card, Problem, Scroller } from "../kit/parts.tsx";
+import { Card, Problem } from "../kit/parts.tsx";
 import { useKeptState } from "../kit/route.ts";
 import { refreshMs, useLoaded } from "../kit/tasks.ts";
 import type { Session } from "../live/session.ts";
-import { clockText, numberText } from "../text/numbers.ts";
+import { numberText } from "../text/numbers.ts";
 import { Difference } from "./difference.tsx";
+import { RevisionList } from "./revisionList.tsx";
 
 /** Stands for a comparison with an empty value. */
 const noRevision = 0;
@@ -23,37 +24,53 @@ interface RevisionsProps {
   readonly onRestore: ((pair: KeyValue) => void) | undefined;
 }
 
+/** A page of a key's revisions, newest first. */
+interface Page extends ResponseOf<"History"> {
+  readonly from: number;
+  readonly listed: readonly KeyRevision[];
+}
+
 export function Revisions(props: RevisionsProps) {
   const { session, name, current } = props;
   const [from, setFrom] = useKeptState("from", 0);
   const [picked, pick] = useKeptState("revision", 0);
   // A compaction shortens the list without changing the key.
   const { value, problem } = useLoaded(
-    () => session.request("History", { key: name, from }),
+    () => fetchPage(session, name, from),
     [from, current],
     refreshMs,
   );
 
+  // If new revisions push the picked one off the page, the page that begins with it is shown.
+  const oldest = value?.next === undefined ? undefined : value.listed.at(-1);
+  const isPushedOff = picked > 0 && picked < (oldest?.revision ?? 0);
+  useLayoutEffect(() => {
+    if (isPushedOff) setFrom(picked);
+  }, [isPushedOff]);
+
   // Keep the list on screen while a newer one loads.
   const kept = useRef(value);
-  kept.current = value ?? kept.current;
-  const { items = [], next } = kept.current ?? {};
-  // The last revision of a page is only compared with. It is listed first on the next page.
-  const listed = next === undefined || items.length === 1 ? items : items.slice(0, -1);
+  if (value !== undefined && !isPushedOff) kept.current = value;
+  const { items = [], listed = [], next } = kept.current ?? {};
   const chosen = listed.find(({ revision }) => revision === picked) ?? listed[0];
   if (chosen === undefined && from === 0) return <Problem text={problem} />;
+
+  function turnTo(revision: number): void {
+    setFrom(revision);
+    pick(0);
+  }
 
   const paging = (
     <>
       {from > 0 && (
-        <button type="button" onClick={() => setFrom(0)}>
+        <button type="button" onClick={() => turnTo(0)}>
           Newest
         </button>
       )}
       {next === undefined ? (
         "since the last compaction"
       ) : (
-        <button type="button" onClick={() => setFrom(next + 1)}>
+        <button type="button" onClick={() => turnTo(next + 1)}>
           Older
         </button>
       )}
@@ -63,33 +80,22 @@ export function Revisions(props: RevisionsProps) {
   return (
     <Card title="Revisions" aside={paging}>
       <Problem text={problem} />
-      <div class="revisions">
-        <Scroller label="List of revisions">
-          {listed.map((item) => (
-            <button
-              key={item.revision}
-              type="button"
-              aria-pressed={item === chosen}
-              onClick={() => pick(item.revision)}
-            >
-              {numberText(item.revision)}{" "}
-              <small class="muted">
-                {item.timeMs === undefined ? "time unknown" : clockText(item.timeMs)}
-              </small>{" "}
-              <span class="muted">{describeChange(item)}</span>
-            </button>
-          ))}
-        </Scroller>
-        {chosen && <Comparison key={chosen.revision} {...props} chosen={chosen} items={items} />}
-      </div>
+      {chosen && (
+        // Otherwise, the next write would replace the comparison that has the focus.
+        <div class="revisions" onFocusIn={() => pick(chosen.revision)}>
+          <RevisionList from={kept.current?.from} items={listed} chosen={chosen} onPick={pick} />
+          <Comparison key={chosen.revision} {...props} chosen={chosen} items={items} />
+        </div>
+      )}
     </Card>
   );
 }
 
-function describeChange({ version }: KeyRevision): string {
-  if (version === 0) return "deleted";
-  if (version === 1) return "created";
-  return `version ${numberText(version)}`;
+async function fetchPage(session: Session, key: string, from: number): Promise<Page> {
+  const { items, next } = await session.request("History", { key, from });
+  // The last revision of a page is only compared with. It is listed first on the next page.
+  const listed = next === undefined || items.length === 1 ? items : items.slice(0, -1);
+  return { from, items, listed, next };
 }
 
 interface ComparisonProps extends RevisionsProps {

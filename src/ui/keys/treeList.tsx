@@ -5,11 +5,10 @@ import { Empty, Problem } from "../kit/parts.tsx";
 import { formatHref, recallDetail, useDetail } from "../kit/route.ts";
 import { refreshMs, useLoaded } from "../kit/tasks.ts";
 import type { Session } from "../live/session.ts";
-import { shownKey } from "../text/byteText.ts";
-import { numberText } from "../text/numbers.ts";
 import { useAddressedFolders } from "./addressedFolders.ts";
 import { createKeySource, type KeySource, type Query } from "./keySource.ts";
 import type { Extent, Row } from "./keyTree.ts";
+import { describeRow, RowText } from "./rowText.tsx";
 
 const rowPx = 28;
 /** The number of rows that are drawn above and below the visible ones. */
@@ -87,14 +86,13 @@ export function TreeList({ session, query, chosenKey, emptyText }: TreeProps) {
     if (isFolderLoaded) box.current?.scrollTo(0, revealedRow * rowPx);
   }, [revealedKey, revealedRow >= 0, isFolderLoaded]);
 
-  function choose({ id, entry, isOpen }: Row): void {
+  function choose({ id, entry }: Row): void {
     setCursorId(id);
-    if (entry?.kind === "folder") {
-      tree.toggle(entry.key);
-      addressed.setOpen(entry.key, !isOpen);
-    } else if (entry !== undefined) {
-      location.hash = formatHref("keys", entry.key);
-    }
+    if (entry === undefined) return;
+
+    if (entry.kind === "folder") tree.toggle(entry.key);
+    addressed.update();
+    if (entry.kind !== "folder") location.hash = formatHref("keys", entry.key);
   }
 
   function moveTo(wanted: number): void {
@@ -144,27 +142,17 @@ export function TreeList({ session, query, chosenKey, emptyText }: TreeProps) {
               role="treeitem"
               class={first + i === cursor ? "cursor" : undefined}
               style={{ height: `${rowPx}px`, paddingLeft: `${row.depth + 0.5}rem` }}
+              aria-label={describeRow(row)}
               aria-level={row.depth + 1}
               aria-expanded={row.entry?.kind === "folder" ? row.isOpen : undefined}
               aria-selected={row === rows[chosenRow]}
               onClick={() => choose(row)}
             >
-              <RowText row={row} />
+              <RowText row={row} above={rows[first + i - 1]} below={rows[first + i + 1]} />
             </div>
           ))}
         </div>
       </div>
-    </>
-  );
-}
-
-function RowText({ row: { entry, prefix } }: { readonly row: Row }) {
-  if (entry === undefined) return <span class="muted">Loading…</span>;
-  return (
-    <>
-      <code>{shownKey(entry.key.slice(prefix.length) || entry.key)}</code>
-      {entry.kind === "folder" && <small class="muted">{numberText(entry.count)}</small>}
-      {entry.kind === "deleted" && <span class="tag">deleted</span>}
     </>
   );
 }

@@ -8,6 +8,10 @@ export function keepFocus(): void {
   };
   addEventListener("focusin", onUse);
   addEventListener("pointerdown", onUse);
+  // While Tab moves the focus, no element has it. The element that it leaves may be removed then.
+  addEventListener("keydown", ({ key }) => {
+    if (key === "Tab") path = [];
+  });
 
   const observer = new MutationObserver(() => {
     if (path[0]?.isConnected !== false || document.activeElement !== document.body) return;

@@ -78,13 +78,15 @@ interface LiveListProps<Items> {
 export function LiveList<Items>({ label, items, children }: LiveListProps<Items>) {
   const [held, setHeld] = useState<Items>();
 
-  function onFocusIn({ target }: FocusEvent): void {
-    const isOnItem = target instanceof Element && !target.matches(".scroller");
-    setHeld(isOnItem ? (held ?? items) : undefined);
+  function onFocusIn({ currentTarget, target }: FocusEvent): void {
+    const isOnScroller = (target as Node).parentNode === currentTarget;
+    setHeld(isOnScroller ? undefined : (held ?? items));
   }
 
   function onFocusOut({ currentTarget, relatedTarget }: FocusEvent): void {
-    if (!(currentTarget as Node).contains(relatedTarget as Node | null)) setHeld(undefined);
+    // The item remains the active element while the user is in another window.
+    const focused = (relatedTarget as Node | null) ?? document.activeElement;
+    if (!(currentTarget as Node).contains(focused)) setHeld(undefined);
   }
 
   return (

@@ -30,6 +30,20 @@ export function splitAtDifference(text: string, other: string): Excerpt {
   return { head: text.slice(0, from), middle: text.slice(from, to), tail: text.slice(to) };
 }
 
+/**
+ * Splits a text `contextChars` before the place where it differs from the most similar other one.
+ * A beginning that is shorter than that is not split off.
+ */
+export function splitBeforeDifference(
+  text: string,
+  others: readonly string[],
+  contextChars: number,
+): readonly string[] {
+  const sharedChars = others.map((other) => splitAtDifference(text, other).head.length);
+  const at = roundDown(text, Math.max(0, ...sharedChars) - contextChars);
+  return at < contextChars ? [text] : [text.slice(0, at), text.slice(at)];
+}
+
 export function shortenExcerpt(excerpt: Excerpt, limits: ExcerptLimits): Excerpt {
   const { contextChars, middleChars } = limits;
   return {
