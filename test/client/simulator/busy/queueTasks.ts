@@ -6,7 +6,6 @@ import type { Client } from "../../../../src/client/client.ts";
 import type { Codec } from "../../../../src/client/codecs/codec.ts";
 import type { Lock } from "../../../../src/client/concurrency/lock.ts";
 import type { Job } from "../../../../src/client/jobs/job.ts";
-import { formatNumber, positionsPerBucket } from "../../../../src/client/jobs/layout.ts";
 import { op } from "../../../../src/client/kv/txn.ts";
 import { type Context, patient, runConcurrently } from "./context.ts";
 import type { Change } from "./history.ts";
@@ -99,8 +98,8 @@ export async function serveQueue(context: Context, name: string): Promise<void> 
 
   const client = createLossyNamespace(context, name);
   const queue = client.queue("queue", codec);
-  // The jobs then span two buckets.
-  await context.outsider.put(`${name}queue/end`, formatNumber(positionsPerBucket - 2));
+  // From position 30, the jobs span two buckets.
+  await context.outsider.put(`${name}queue/end`, "00000000001e");
   const { header } = await client.getAll("queue/end", { retryForMs: patient.timeoutMs });
   const end = new AbortController();
   const { signal } = end;

@@ -3,6 +3,7 @@
 
 import { utf8Text } from "../../../../src/base/bytes.ts";
 import { EtcdError, StatusCode } from "../../../../src/base/errors.ts";
+import { Client } from "../../../../src/client/client.ts";
 import type { Lock, LockOptions } from "../../../../src/client/concurrency/lock.ts";
 import { op } from "../../../../src/client/kv/txn.ts";
 import { type Context, patient, runConcurrently } from "./context.ts";
@@ -201,6 +202,6 @@ export const tasks: Readonly<Record<string, Task>> = {
   observeLeaders,
   registerBriefly,
   keepPermanentKey,
-  serveQueue,
-  shareSemaphore,
+  // With --commit and --against, the client may be that of an earlier release.
+  ...("queue" in Client.prototype && { serveQueue, shareSemaphore }),
 };
