@@ -16,6 +16,7 @@ const allPages = [
   ".github/CONTRIBUTING.md",
   ".github/SECURITY.md",
   "test/traps.md",
+  "test/client/simulator/README.md",
   "test/e2e/wire/released/README.md",
 ];
 

@@ -5,12 +5,9 @@ import { type MessageType, messageTypes } from "../../src/member/peer/messages.t
 import { projectRoot } from "../support/paths.ts";
 
 export function peerProtocolPage(): string {
-  const rows = Object.entries<MessageType>(messageTypes).map(([kind, type]) => {
-    const fields = Object.entries(type.fields).map(
-      ([name, one]) => `\`${name}: ${one.description}\``,
-    );
-    return `| ${type.number} | \`${kind}\` | ${type.purpose} | ${fields.join(", ")} |\n`;
-  });
+  const rows = Object.entries<MessageType>(messageTypes).map(
+    ([kind, type]) => `| ${type.number} | \`${kind}\` | ${type.purpose} |\n`,
+  );
   const page = readFileSync(join(projectRoot, "src/docs/internals/peer-protocol.md"), "utf8");
   return page.replace(/(?<=^\| Number \| Message .*\n.*\n)(\|.*\n)*/m, () => rows.join(""));
 }

@@ -4,8 +4,6 @@ import { isUint8Array } from "../../base/builtins.ts";
 import { rejectFrame } from "./counters.ts";
 
 export interface Field<T> {
-  /** The type and its limits, for the manual. */
-  readonly description: string;
   /**
    * @param name the name of the field, for the error message.
    * @throws {FrameFault} for a value of another type, or beyond the limits.
@@ -23,7 +21,6 @@ const reject = (name: string, expected: string): never =>
 
 /** A field that msgpack represents as it is. */
 const scalar = <T>(description: string, isValid: (value: unknown) => boolean): Field<T> => ({
-  description,
   read: (value, name) => (isValid(value) ? (value as T) : reject(name, description)),
   write: (value) => value,
 });
@@ -71,7 +68,6 @@ export const document = scalar<unknown>("document", (value) => typeof value === 
 export function oneOf<const Name extends string>(...names: readonly Name[]): Field<Name> {
   const description = names.join(" or ");
   return {
-    description,
     read: (value, name) =>
       names[typeof value === "number" ? value : -1] ?? reject(name, description),
     write: (value) => names.indexOf(value),
@@ -80,14 +76,12 @@ export function oneOf<const Name extends string>(...names: readonly Name[]): Fie
 
 /** A field that is added to an existing message must be optional, and the last one. */
 export const optional = <T>(field: Field<T>): Field<T | undefined> => ({
-  description: `${field.description}?`,
   read: (value, name) =>
     value === null || value === undefined ? undefined : field.read(value, name),
   write: (value) => (value === undefined ? null : field.write(value)),
 });
 
 export const list = <T>(lengthMax: number, item: Field<T>): Field<readonly T[]> => ({
-  description: `${item.description}[${lengthMax}]`,
   read: (value, name) =>
     Array.isArray(value) && value.length <= lengthMax
       ? value.map((one) => item.read(one, name))
@@ -98,10 +92,8 @@ export const list = <T>(lengthMax: number, item: Field<T>): Field<readonly T[]> 
 /** An array of the values, in the order of the fields. Further values are ignored. */
 export function record<F extends Fields>(fields: F): Field<Values<F>> {
   const entries = Object.entries(fields);
-  const descriptions = entries.map(([name, field]) => `${name}: ${field.description}`);
 
   return {
-    description: `(${descriptions.join(", ")})`,
     read(value, name) {
       if (!Array.isArray(value)) return reject(name, "array");
 

@@ -53,6 +53,11 @@ test("a method names the options that an earlier one has described, and links to
   );
 });
 
+test("a method links to an earlier one that has the same result", () => {
+  const line = "- Result: `PutResult`, as in [`client.put`](#clientput).";
+  assert.ok(findSection("client.update").includes(line));
+});
+
 test("a method omits the options that have no effect", () => {
   assert.doesNotMatch(findSection("client.get"), /limit|sortBy|repeatable/);
 });

@@ -29,6 +29,8 @@ export class SectionWriter {
   readonly #page: Page;
   /** The link to the method whose section has described an option, by the option's ID. */
   readonly #describedOptions = new Map<string, string>();
+  /** The same for the fields of a result, by the name of its type. */
+  readonly #describedResults = new Map<string, string>();
 
   constructor(catalog: Catalog, page: Page) {
     this.#catalog = catalog;
@@ -121,7 +123,7 @@ export class SectionWriter {
     const callbacks = signatures.flatMap((text) => [...text.matchAll(/(\w+): \(\w+: (\w+)/g)]);
     return callbacks.flatMap(([, parameter = "", name = ""]) => {
       const type = this.#catalog.find(name);
-      return type ? [`- ${code(parameter)} receives ${this.#summarize(type)}`] : [];
+      return type ? [`- ${code(parameter)} receives ${this.#link(type.name)}.`] : [];
     });
   }
 
@@ -141,9 +143,7 @@ export class SectionWriter {
       .filter(([type]) => type !== "")
       .map(([type, group]) => this.#formatShared(type, group));
 
-    for (const { id } of own) {
-      this.#describedOptions.set(id, `[${code(callee)}](#${anchorOf(callee)})`);
-    }
+    for (const { id } of own) this.#describedOptions.set(id, linkToMethod(callee));
 
     const referrals = [...repeated, ...shared];
     if (own.length === 0 && referrals.length === 1) {
@@ -170,7 +170,7 @@ export class SectionWriter {
     return formatReferral(fields, link);
   }
 
-  /** Lists the fields of a result, or only their names if its type has a section. */
+  /** Lists the fields of a result, unless its type has a section. */
   #listResult(callee: string, signatures: readonly string[]): string[] {
     const result = signatures[0]?.slice(signatures[0].lastIndexOf("): ")) ?? "";
     const types = this.#catalog.findTypes(`${result} ${itemTypes[callee] ?? ""}`);
@@ -182,29 +182,24 @@ export class SectionWriter {
       const kind = isItem ? "Each item" : "Result";
       if (type.callables.length > 0 || this.#catalog.findPage(type.name)) {
         const isChained = callee.startsWith(`${instanceOf(type)}.`);
-        if (!isChained) items.push(`- ${kind}: ${this.#summarize(type)}`);
+        if (!isChained) items.push(`- ${kind}: ${this.#link(type.name)}.`);
         continue;
       }
 
       const isIntersected = result.includes(`& ${type.name}`);
       const label = `${isIntersected ? "The result also has" : kind}: ${this.#link(type.name)}`;
+      const earlier = this.#describedResults.get(type.name);
+      if (earlier !== undefined && hidden.length === 0) {
+        items.push(`- ${label}, as in ${earlier}.`);
+        continue;
+      }
+
+      if (hidden.length === 0) this.#describedResults.set(type.name, linkToMethod(callee));
       const text = this.#formatLine(type.doc.text);
       const fields = type.fields.filter(({ name }) => !hidden.includes(name));
       items.push(`- ${label}. ${text}`, ...indent(this.#listFields(fields)));
     }
     return items;
-  }
-
-  /** Names the members of a type, unless they are too many to help. */
-  #summarize({ name, fields, callables }: Declaration): string {
-    const namesMax = 16;
-    const names = [
-      ...fields.map((field) => field.name),
-      ...callables.filter((one) => !one.isStatic).map((one) => `${one.name}()`),
-    ];
-    const isListed = names.length > 0 && names.length <= namesMax;
-    const members = isListed ? `, with ${codeList(names)}` : "";
-    return `${this.#link(name)}${members}.`;
   }
 
   /** Fields with the same description share an item. */
@@ -243,6 +238,8 @@ export class SectionWriter {
     return this.#formatText(text.replaceAll(/\s+/g, " ").trim());
   }
 }
+
+const linkToMethod = (callee: string): string => `[${code(callee)}](#${anchorOf(callee)})`;
 
 function formatReferral(fields: readonly Field[], link: string): string {
   return `${codeList(fields.map(({ name }) => name))}, as in ${link}.`;
