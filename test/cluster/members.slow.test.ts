@@ -9,6 +9,7 @@ import { parseMembers } from "../../src/cluster/joining.ts";
 import { Cluster, connect, EtcdError, type MemberNotice } from "../../src/quorlet.ts";
 import { memberDirectory } from "../../src/storage/directory/dataDir.ts";
 import { stableTiming as timing } from "../support/timing.ts";
+import { retryTransient } from "../support/turns.ts";
 
 const namesOf = (cluster: Cluster): string => cluster.members.map(({ name }) => name).join(" ");
 
@@ -109,6 +110,7 @@ test("addMember returns although the member cannot catch up", async () => {
 
   const adding = cluster.addMember({ learner: true });
   while (cluster.members.length < 2) await new Promise(setImmediate);
+  assert.deepEqual(cluster.faults.inForce().down, [], "a member's first start is no fault");
   cluster.faults.fillDisk("m2");
 
   assert.equal((await adding).name, "m2");
@@ -126,4 +128,17 @@ test("a member that the cluster lists without a thread starts, and is kept acros
 
   await using again = await Cluster.start(options);
   assert.equal(namesOf(again), "m1 m2");
+});
+
+test("while the first member is cut off, an addition is refused, and its removal works", async () => {
+  await using cluster = await Cluster.start();
+  const { maintenance } = cluster.client();
+  await retryTransient(() => maintenance.moveLeader(cluster.member("m1").id), "m1 leads");
+  cluster.faults.partition("m1", "m2");
+  cluster.faults.partition("m1", "m3");
+  await cluster.faults.applied();
+
+  await assert.rejects(cluster.addMember(), { message: /unhealthy cluster/, maybeApplied: false });
+  await cluster.removeMember(cluster.member("m1").id);
+  assert.equal(namesOf(cluster), "m2 m3");
 });
