@@ -78,7 +78,13 @@ export class ClusterView {
   /** The latest list that a quorum has confirmed, and when it was requested. */
   #membership: { readonly members: readonly ListedMember[]; readonly tick: number } | undefined;
   #advertised: readonly AdvertisedUrl[] = [];
-  /** The cluster that these two fields describe. */
+  /**
+   * Whether a given endpoint has proven, or suggested, that the cluster is on this host. This
+   * remains valid after the member at that endpoint has been replaced.
+   */
+  #isClusterLocal = false;
+  #mayBeLocal = false;
+  /** The cluster that these four fields describe. */
   #listedCluster: ClusterIds | undefined;
 
   #lastServingTick = 0;
@@ -210,21 +216,26 @@ export class ClusterView {
     this.#advertised = [...this.#advertised, ...further];
   }
 
-  #selectUrls(members: readonly ListedMember[]): readonly AdvertisedUrl[] {
+  #recordLocality(members: readonly ListedMember[]): void {
     const local = this.#all().filter(
       (one) => one.isGiven && this.#isMember(one) && this.#ports.isOnThisHost(one.upstream),
     );
     // A local port may be forwarded to another host, so the member there must also advertise it.
-    const isClusterLocal = local.some((endpoint) =>
+    this.#isClusterLocal ||= local.some((endpoint) =>
       members.some((member) => advertises(member, endpoint)),
     );
-    const mayBeLocal = local.some((endpoint) =>
+    this.#mayBeLocal ||= local.some((endpoint) =>
       members.some((member) => mayListenAt(member, endpoint)),
     );
+  }
 
+  #selectUrls(members: readonly ListedMember[]): readonly AdvertisedUrl[] {
+    this.#recordLocality(members);
     return selectAdvertisedUrls(members, this.#given).flatMap(({ memberId, upstream }) => {
-      const isTrusted = isClusterLocal || !namesOwnHost(upstream);
-      return isTrusted || mayBeLocal ? [{ memberId, upstream, needsHistory: !isTrusted }] : [];
+      const isTrusted = this.#isClusterLocal || !namesOwnHost(upstream);
+      return isTrusted || this.#mayBeLocal
+        ? [{ memberId, upstream, needsHistory: !isTrusted }]
+        : [];
     });
   }
 
@@ -258,6 +269,8 @@ export class ClusterView {
 
     this.#membership = undefined;
     this.#advertised = [];
+    this.#isClusterLocal = false;
+    this.#mayBeLocal = false;
   }
 
   /** Whether the endpoint last led to the intended cluster, and to the member that advertises it. */

@@ -296,6 +296,17 @@ describe("members", () => {
     return members;
   }
 
+  test("are still used at a loopback URL after the given member has been removed", () => {
+    for (const url of ["http://a:1", "http://0.0.0.0:1"]) {
+      const members = onOwnHost(url).run(10);
+
+      members.list = members.list.slice(1);
+      members.run(20).a.isRunning = false;
+
+      assert.equal(members.run(50).preferred, "localhost", url);
+    }
+  });
+
   test("are not learned at a loopback URL through a forwarded port", () => {
     for (const url of ["http://a:2", "http://0.0.0.0:2"]) {
       assert.equal(onOwnHost(url).run(10).usable, "a");
