@@ -1,7 +1,7 @@
 // The HTTP API's rules for Host names, against DNS rebinding (CVE-2018-1099), and for page origins.
 import { isFromOtherPage } from "../tls/clientCertificate.ts";
 import type { Fields, HttpRequest } from "./exchange.ts";
-import { isOwnOrigin, type OwnNames, type PageRequest } from "./ownOrigin.ts";
+import { hostWhitelistAdvice, isOwnOrigin, type OwnNames, type PageRequest } from "./ownOrigin.ts";
 
 export interface AccessRules extends OwnNames {
   /** The origins whose pages may call, besides the member's own. `*` allows all. */
@@ -62,8 +62,7 @@ export function corsFields(request: HttpRequest, { cors }: AccessRules): Fields 
 export const disallowedOriginText =
   "A page of another origin may use a client certificate only if --cors lists that origin.\n";
 
-export const unlistedOriginText =
-  "A page of another origin may call this API only if --cors lists that origin. Without TLS, the member's own origin must have an IP address, an advertised name, or a name in --host-whitelist.\n";
+export const unlistedOriginText = `A page of another origin may call this API only if --cors lists that origin. Without TLS, the member's own origin must have an IP address, an advertised name, or a name in --host-whitelist. ${hostWhitelistAdvice}\n`;
 
 export const disallowedHostText = (host: string): string =>
   [

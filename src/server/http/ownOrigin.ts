@@ -14,6 +14,10 @@ export interface OwnNames {
   readonly clientUrls?: () => readonly string[];
 }
 
+/** Ends every message that suggests the flag, whose default admits all hosts. */
+export const hostWhitelistAdvice =
+  "With that flag, the member rejects HTTP requests without TLS for all other hosts, so list every name and address that clients use, such as --host-whitelist=NAME,localhost,127.0.0.1";
+
 export const toPageRequest = ({ headers, socket }: IncomingMessage): PageRequest => ({
   header: (name) => headers[name]?.toString(),
   isSecure: "encrypted" in socket,

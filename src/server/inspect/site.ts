@@ -2,7 +2,7 @@
 import type { IncomingMessage } from "node:http";
 import type { MethodTable } from "../../api/call.ts";
 import { type HttpReply, type HttpRequest, plainType } from "../http/exchange.ts";
-import { type OwnNames, toPageRequest } from "../http/ownOrigin.ts";
+import { hostWhitelistAdvice, type OwnNames, toPageRequest } from "../http/ownOrigin.ts";
 import { sendFile } from "./files.ts";
 import { type InspectParts, pageMethods } from "./methods.ts";
 import { SiteRules } from "./siteRules.ts";
@@ -11,8 +11,7 @@ export interface SiteParts extends InspectParts {
   readonly names: Required<OwnNames>;
 }
 
-const disallowedHostText =
-  "The dashboard is not served under this host name. Use an IP address, an advertised name or TLS, or add the name to --host-whitelist.\n";
+const disallowedHostText = `The dashboard is not served under this host name. Use an IP address, an advertised name or TLS, or add the name to --host-whitelist.\n${hostWhitelistAdvice}\n`;
 
 export class Site {
   readonly methods: MethodTable;
