@@ -15,7 +15,7 @@ import { LocksView } from "./lists/locksView.tsx";
 import { UsersView } from "./lists/usersView.tsx";
 import { WatchView } from "./lists/watchView.tsx";
 import { Session, type ViewProps } from "./live/session.ts";
-import { Login } from "./login.tsx";
+import { Login, RejectedCommand } from "./login.tsx";
 import { preloadSimulator } from "./simulator/record.ts";
 import { SimulatorView } from "./simulator/simulatorView.tsx";
 import { Banners, Status } from "./status.tsx";
@@ -104,6 +104,7 @@ export function App() {
         {phase === "needsLogin" && (
           <Login rejectedUser={credentials?.user} onLogIn={setCredentials} />
         )}
+        {phase === "rejected" && <RejectedCommand error={session.connectionError.value} />}
         {!isClusterView && (
           <div class="banners">
             {isLive && <Banners session={session} />}

@@ -1,4 +1,4 @@
-// Asks for a user and a password.
+// Asks for a user and a password, or explains where to enter them.
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { Credentials } from "../client/connection/channel.ts";
 import { Field, Form } from "./kit/inputs.tsx";
@@ -46,6 +46,19 @@ export function Login({ rejectedUser, onLogIn }: LoginProps) {
           Log in
         </button>
       </Form>
+    </Card>
+  );
+}
+
+/** The page of `quorlet ui` cannot ask, because only the command has the credentials. */
+export function RejectedCommand({ error }: { readonly error: string }) {
+  return (
+    <Card title="Credentials rejected" class="login">
+      <p>
+        The cluster responds, but no longer accepts the credentials of <code>quorlet ui</code>. Stop
+        that command, run it with valid credentials, and open the URL that it prints.
+      </p>
+      <Problem text={error} />
     </Card>
   );
 }

@@ -6,8 +6,14 @@ import { explainWriteObstacles } from "./drawing/quorum.ts";
 import { findSceneLeader, leaderTermOf } from "./drawing/story.ts";
 import { Problem } from "./kit/parts.tsx";
 import type { Session } from "./live/session.ts";
+import { describeCorruption } from "./text/alarmText.ts";
 import { describeDiskShortage } from "./usage/diskShortage.ts";
 import { NoSpaceAdvice, NoSpaceAlarm } from "./usage/noSpace.tsx";
+
+const reloadTexts = {
+  newMember: "This page cannot connect to a member that was added after it was loaded.",
+  otherCluster: "Another cluster now responds at a member's address.",
+} as const;
 
 function describeMissingLeader(members: readonly SceneMember[]): string {
   if (!members.some(({ health }) => health === "up")) return "Cluster unreachable";
@@ -20,14 +26,19 @@ function listProblems(session: Session): readonly string[] {
   const scene = session.history.scenes.value.at(-1);
   const conflict = session.conflict.value;
   const differences = session.differences.value;
-  const alarms = session.alarms.value.filter((name) => name !== "NOSPACE").join(", ");
+  const members = scene?.members ?? [];
+  const alarms = session.alarms.value.filter((name) => name !== "NOSPACE");
+  const describeAlarm = (name: string): string =>
+    name === "CORRUPT"
+      ? describeCorruption(session.corruptMembers.value, members)
+      : `The cluster has raised an alarm: ${name}`;
 
   const texts = [
     conflict && `${conflict} ${conflictRemedy}.`,
     differences && `${differences} See ${runbookText}.`,
     scene ? explainWriteObstacles(scene).join(" ") : "",
-    describeDiskShortage(scene?.members ?? []),
-    alarms && `The cluster has raised an alarm: ${alarms}`,
+    describeDiskShortage(members),
+    ...alarms.map(describeAlarm),
   ];
   return texts.filter((text) => text !== "");
 }
@@ -52,7 +63,7 @@ export function Status({ session }: { readonly session: Session }) {
 
 export function Banners({ session }: { readonly session: Session }) {
   const isFull = session.alarms.value.includes("NOSPACE");
-  const address = session.reopenAt.value;
+  const reloadReason = session.reloadReason.value;
   const runningAt = session.runningAt.value;
   const members = session.history.scenes.value.at(-1)?.members ?? [];
   const isDiskShort = members.some(
@@ -68,16 +79,15 @@ export function Banners({ session }: { readonly session: Session }) {
       ))}
       {isFull && <NoSpaceAlarm session={session} />}
       {(isFull || isDiskShort) && <NoSpaceAdvice session={session} />}
-      {runningAt && !address && (
+      {runningAt && (
         <p class="note">
           The member that served this page does not respond, so a reload would fail.{" "}
           <a href={runningAt + location.hash}>Open the dashboard of a running member</a>.
         </p>
       )}
-      {address && (
+      {reloadReason && !runningAt && (
         <p class="note">
-          The cluster membership has changed. <a href={address}>Reload the dashboard</a> to connect
-          to all members.
+          {reloadTexts[reloadReason]} <a href={location.pathname}>Reload the dashboard</a>.
         </p>
       )}
     </>

@@ -3,10 +3,12 @@ import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import type { Browser } from "playwright-core";
 import { Cluster } from "../../src/cluster/cluster.ts";
+import type { ClusterOptions } from "../../src/cluster/clusterOptions.ts";
 import { enableTestUsers } from "../../src/cluster/testing/users.ts";
 import { devConfig } from "../../src/launch/dev/dev.ts";
 import { startDev } from "../../src/launch/dev/devCluster.ts";
 import { Server } from "../support/servers/server.ts";
+import { stableTiming } from "../support/timing.ts";
 import { retryTransient, turnsUntil } from "../support/turns.ts";
 import { launch, skip, Tab } from "./browser.ts";
 
@@ -22,16 +24,18 @@ const bannerCoversFaults = `{
   banner.top < faults.bottom && faults.top < banner.bottom;
 }`;
 
-async function startWithGateway() {
+async function startWithGateway(options: ClusterOptions = {}) {
   const { scenario, warnings: _, ...config } = devConfig(["--gateway=0", "--", "unused"]);
   const stop = new AbortController();
-  const started = await startDev({ ...config, signal: stop.signal }, scenario, () => {});
+  const printed: string[] = [];
+  const print = (line: string): void => void printed.push(line);
+  const started = await startDev({ ...config, ...options, signal: stop.signal }, scenario, print);
 
   async function close(): Promise<void> {
     stop.abort();
     await started.cluster.close();
   }
-  return { ...started, [Symbol.asyncDispose]: close };
+  return { ...started, printed, [Symbol.asyncDispose]: close };
 }
 
 describe("the dashboard shows a live cluster", { skip }, () => {
@@ -154,6 +158,7 @@ describe("the dashboard shows a live cluster", { skip }, () => {
     await tab.button(new RegExp(`^${killed.name} leader`)).click();
     await tab.button("Kill").click();
     await tab.waitForText(`${killed.name} is down`, "Events");
+    await tab.waitForText(`${killed.name} is no longer the leader`, "Events");
     const isolated = await cluster.leader({ except: killed.name });
     await tab.button("Restart").click();
     await tab.waitForText(`${killed.name} recovered`, "Events");
@@ -180,6 +185,50 @@ describe("the dashboard shows a live cluster", { skip }, () => {
     await shared.waitForText("2 of 3 up");
     await own.waitForText("2 of 3 up");
     assert.notEqual(new URL(own.page.url()).host, cluster.endpoints[0]);
+  });
+
+  test("through the gateway, all members are replaced, beginning with an isolated one", async () => {
+    await using started = await startWithGateway({ timing: stableTiming });
+    const { cluster, printed } = started;
+    const { maintenance } = cluster.client();
+    await retryTransient(() => maintenance.moveLeader(cluster.member("m1").id), "m1 leads");
+    const url = `http://${started.gateway}/ui/`;
+    await using tab = await Tab.open(browser, url, { reducedMotion: "reduce" });
+    const select = (name: string) => tab.button(new RegExp(`^${name} `)).click();
+
+    async function remove(name: string): Promise<void> {
+      await select(name);
+      await tab.button("Remove").click();
+      await tab.confirm();
+      await tab.waitForText(`${name} was removed`, "Events");
+    }
+
+    async function addAndRemove(name: string): Promise<void> {
+      await tab.button("Add member").click();
+      await tab.waitForText("3 of 3 up");
+      const learned = `using endpoint http://${cluster.endpoints.at(-1)}`;
+      await retryTransient(() => assert.ok(printed.join().includes(learned)), learned);
+      await remove(name);
+    }
+
+    await select("m1");
+    await tab.button("Isolate").click();
+    await tab.button(/^m[23] leader/).waitFor();
+    await tab.button("Add member").click();
+    await tab.waitForText(/^Add member: The cluster refused the change.* does not reach m1\.$/);
+
+    await remove("m1");
+    await addAndRemove("m2");
+    await addAndRemove("m3");
+
+    // The page's own connection has moved at least once, and has needed no reload.
+    await retryTransient(async () => assert.ok((await fetch(url)).ok), "the gateway forwards");
+    await tab.page.getByRole("link", { name: /dashboard/ }).waitFor({ state: "detached" });
+    const events = await tab.card("Events").innerText();
+    assert.doesNotMatch(events, /\b(m[4-9]|[\da-f]{8,}) (is down|recovered$)/m);
+
+    await tab.page.reload();
+    await tab.waitForText("2 of 2 up");
   });
 
   test("the fault buttons inject faults, and the dashboard shows them", async (t) => {

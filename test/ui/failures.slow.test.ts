@@ -4,6 +4,12 @@ import { after, before, describe, test } from "node:test";
 import type { Browser } from "playwright-core";
 import { Cluster } from "../../src/cluster/cluster.ts";
 import { enableTestUsers } from "../../src/cluster/testing/users.ts";
+import {
+  AlarmAction,
+  AlarmKind,
+  encodeAlarmRequest,
+} from "../../src/protocol/proto/maintenanceCodec.ts";
+import { Writer } from "../../src/protocol/proto/writer.ts";
 import { retryTransient } from "../support/turns.ts";
 import { launch, skip, Tab } from "./browser.ts";
 
@@ -67,7 +73,7 @@ describe("the dashboard reports failures", { skip, concurrency: 2 }, () => {
     await tab.button("Remove").click();
     await hangDisks(cluster, "m1", "m2");
     await tab.confirm();
-    await tab.waitForText(warning);
+    await tab.waitForText(`Remove (m2): ${warning}`);
     cluster.faults.heal();
     await tab.waitForText("m2 was removed", "Events");
   });
@@ -126,7 +132,7 @@ describe("the dashboard reports failures", { skip, concurrency: 2 }, () => {
     await tab.button("Log out root").waitFor();
   });
 
-  test("NOSPACE names its effect, its remedies and a raiser that is down", async () => {
+  test("the banner of an alarm names its effect, its members and its remedies", async () => {
     await using cluster = await Cluster.start({ ui: "read", config: { "storage-quota": "2MiB" } });
     const client = cluster.client({ retryForMs: 30_000 });
     await using tab = await open(cluster, "cluster");
@@ -143,10 +149,20 @@ describe("the dashboard reports failures", { skip, concurrency: 2 }, () => {
     const [alarm] = await client.maintenance.alarms();
     const raiser = cluster.members.find(({ id }) => id === alarm?.memberId) ?? assert.fail();
     await raiser.kill();
-    await tab.waitForText(`${raiser.name} raised it and is down`);
+    await tab.waitForText(`raised it. It lasts at least until ${raiser.name} is up again`);
 
     await raiser.restart();
     await client.config.set("storage-quota", "1GiB", { repeatable: true });
     await tab.waitForText("The alarm NOSPACE ended", "Events");
+
+    const request = encodeAlarmRequest(new Writer(), {
+      action: AlarmAction.activate,
+      memberId: cluster.member("m2").id,
+      alarm: AlarmKind.corrupt,
+    });
+    const raise = () =>
+      cluster.asOwner((channel) => channel.unary("/etcdserverpb.Maintenance/Alarm", request));
+    await retryTransient(raise, "the alarm is raised");
+    await tab.waitForText(/CORRUPT .* all writes are rejected.* replace m2, .* alarm disarm/);
   });
 });

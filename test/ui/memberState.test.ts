@@ -12,6 +12,7 @@ import {
   findSceneLeader,
 } from "../../src/ui/drawing/story.ts";
 import { chooseListing, memberState } from "../../src/ui/live/memberState.ts";
+import { describeCorruption, describeRaisers } from "../../src/ui/text/alarmText.ts";
 
 const raft: RaftView = { role: "follower", term: 4, last: 1, commit: 1, applied: 1, tail: [4] };
 const sceneOf = (atMs: number, ...members: SceneMember[]): Scene => ({
@@ -155,6 +156,16 @@ test("a partition that is healed only in part names the healed links", () => {
   assert.equal(deriveClusterEvents([before, after]).at(-1)?.text, "Partition healed: m1 → m2");
 });
 
+test("the removal of a member does not heal its partition", () => {
+  const members = seenByFollower("direct");
+  const before = { ...sceneOf(0, ...members), cuts: [{ from: "1", to: "3" }] };
+
+  const events = deriveClusterEvents([before, sceneOf(1, ...members.slice(0, 2))]);
+
+  const texts = events.filter(({ position }) => position === 1).map(({ text }) => text);
+  assert.deepEqual(texts, ["m3 was removed"]);
+});
+
 test("writes that do not commit, as in a partition, are not a fault of the disk", () => {
   assert.deepEqual(
     ([undefined, "commit stalled", "disk stalled", "disk full"] as const).map(describeDiskFault),
@@ -174,8 +185,40 @@ test("an election is listed after the fault that caused it", () => {
     [sceneOf(1_100, elected, m2), sceneOf(1_200, elected, { ...down, lastSeenAtMs: 1_010 })],
   ]) {
     const texts = deriveClusterEvents([sceneOf(1_000, m1, m2), ...later]).map(({ text }) => text);
-    assert.deepEqual(texts, ["m2 is leader in term 4", "m2 is down", "m1 is leader in term 5"]);
+    assert.deepEqual(texts, [
+      "m2 is leader in term 4",
+      "m2 is down",
+      "m2 is no longer the leader",
+      "m1 is leader in term 5",
+    ]);
   }
+});
+
+test("a leader loses its role when it goes down, and not again when it restarts", () => {
+  const follower = { id: "1", name: "m1", health: "up", raft } as const;
+  const leader = { ...follower, raft: { ...raft, role: "leader" } } as const;
+  const down = { ...leader, health: "down" } as const;
+  const states = [leader, down, down, { ...leader, health: "silent" }, follower] as const;
+
+  const events = deriveClusterEvents(states.map((state, at) => sceneOf(at, state)));
+
+  const losses = events.filter(({ text }) => text === "m1 is no longer the leader");
+  assert.deepEqual(
+    losses.map(({ atMs }) => atMs),
+    [1],
+  );
+});
+
+test("an alarm's text lists its members once, and has a remedy if it names no present one", () => {
+  const members = seenByFollower("direct");
+
+  assert.equal(describeRaisers(["2", "1"], members), "m1 and m2 raised it.");
+  assert.match(
+    describeRaisers(["1", "3"], members),
+    /^m1 and m3 raised it\. It lasts at least until m3 is/,
+  );
+  assert.match(describeRaisers(["9"], members), /^A former member .* alarm disarm\.$/);
+  assert.match(describeCorruption(["0"], members), /Run quorlet doctor .* alarm disarm\./);
 });
 
 test("stalled commits are explained by a partition only if it cuts off the majority", () => {

@@ -82,6 +82,8 @@ export interface ActivitySample {
   readonly alarms: readonly string[];
   /** The members that have raised the alarm NOSPACE. */
   readonly noSpaceRaisers?: readonly Id[];
+  /** The members that the alarm CORRUPT names. It names "0" if no majority has equal data. */
+  readonly corruptMembers?: readonly Id[];
   readonly agreement?: Pick<MemberReport, "isIsolated" | "differences" | "conflict">;
 
   readonly flights: readonly Flight[];

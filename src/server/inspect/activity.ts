@@ -129,6 +129,10 @@ export class Activity {
     const { leader, historyId, isOutOfMemory, isAtDiskReserve, isDiskShort } =
       member.service.status();
     const alarms = member.service.alarms();
+    const listAlarmMembers = (name: string): string[] =>
+      alarms
+        .filter(({ kind }) => alarmNames[kind] === name)
+        .map(({ memberId }) => memberId.toString(16));
 
     return {
       leader: leader.toString(16),
@@ -154,9 +158,8 @@ export class Activity {
         isLearner,
       })),
       alarms: [...new Set(alarms.map(({ kind }) => alarmNames[kind] ?? `${kind}`))],
-      noSpaceRaisers: alarms
-        .filter(({ kind }) => alarmNames[kind] === "NOSPACE")
-        .map(({ memberId }) => memberId.toString(16)),
+      noSpaceRaisers: listAlarmMembers("NOSPACE"),
+      corruptMembers: listAlarmMembers("CORRUPT"),
       agreement: { isIsolated: member.service.isIsolated, differences, conflict },
       flights: probe.takeFlights(),
       work: { ...probe.takeBatches(), syncMs: this.#takeSyncs() },

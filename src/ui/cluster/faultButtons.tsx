@@ -1,8 +1,11 @@
 // Buttons that inject and heal faults on the selected member.
 
 import { useState } from "preact/hooks";
+import { errorMessage } from "../../base/builtins.ts";
+import { errUnhealthy } from "../../base/errors.ts";
 import type { DashboardAction } from "../../protocol/faultActions.ts";
 import type { Id, Scene, SceneMember } from "../../protocol/inspect/scene.ts";
+import { explainRefusedChange } from "../drawing/quorum.ts";
 import { Button, Select } from "../kit/inputs.tsx";
 import { type Parent, Problem } from "../kit/parts.tsx";
 import { ask } from "../kit/question.tsx";
@@ -36,16 +39,20 @@ export function FaultButtons({
   const peer = peers.find((id) => id === chosenPeer) ?? peers[0];
   const nameOf = (id: Id): string => scene.members.find((each) => each.id === id)?.name ?? id;
 
-  const send = (order: DashboardAction): void => action.run(() => session.order(order));
+  function send(label: string, order: DashboardAction): void {
+    const title = "member" in order ? `${label} (${name})` : label;
+    action.run(() => sendOrder(session, order), title);
+  }
+
   const button = (label: string, order: DashboardAction, isPossible = true) => (
-    <Button isDisabled={!isPossible} onPress={() => send(order)}>
+    <Button isDisabled={!isPossible} onPress={() => send(label, order)}>
       {label}
     </Button>
   );
 
   async function remove(): Promise<void> {
     const text = `Remove ${name} from the cluster? A removed member cannot return.`;
-    if (await ask({ text, verb: "remove" })) send({ kind: "remove", member });
+    if (await ask({ text, verb: "remove" })) send("Remove", { kind: "remove", member });
   }
 
   return (
@@ -110,6 +117,16 @@ export function FaultButtons({
       <Problem text={action.problem} />
     </fieldset>
   );
+}
+
+async function sendOrder(session: Session, order: DashboardAction): Promise<void> {
+  try {
+    await session.order(order);
+  } catch (cause) {
+    const scene = session.history.scenes.value.at(-1);
+    if (scene === undefined || errorMessage(cause) !== errUnhealthy.message) throw cause;
+    throw new Error(explainRefusedChange(scene), { cause });
+  }
 }
 
 function Group({ label, children }: Parent & { readonly label: string }) {

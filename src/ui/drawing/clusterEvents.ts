@@ -38,6 +38,8 @@ const healthTexts = {
   silent: { text: "is unreachable", tone: "bad" },
 } as const;
 
+const lostLeadership = { text: "is no longer the leader", tone: "warn" } as const;
+
 /** Scenes never change, so each is compared with the one before it only once. */
 const cachedEvents = new WeakMap<Scene, readonly EventSummary[]>();
 
@@ -90,13 +92,13 @@ const withoutRaftState = (scene: Scene): Scene => ({
  * What was last known of a member, however long it has been silent since. A member that was added
  * is "new" until it is first up.
  */
-type LastState = "new" | "up" | "stopped";
+type LastState = "new" | "up" | "paused" | "down";
 
 function trackLastStates(states: Map<Id, LastState>, now: Scene, before: Scene | undefined): void {
   for (const { id, health } of now.members) {
     if (health === "up") states.set(id, "up");
     else if (before?.members.every((member) => member.id !== id)) states.set(id, "new");
-    else if (health !== "silent" && states.get(id) !== "new") states.set(id, "stopped");
+    else if (health !== "silent" && states.get(id) !== "new") states.set(id, health);
   }
 }
 
@@ -112,14 +114,15 @@ function eventsBetween(
       lastStates.get(member.id),
     ),
   );
+  const isListed = (id: Id): boolean => now.members.some((member) => member.id === id);
   for (const { id, name } of before.members) {
-    if (!now.members.some((member) => member.id === id)) {
-      added.push({ text: `${name} was removed`, tone: "warn" });
-    }
+    if (!isListed(id)) added.push({ text: `${name} was removed`, tone: "warn" });
   }
 
   const cuts = now.cuts.filter((cut) => !isCut(before, cut));
-  const healed = before.cuts.filter((cut) => !isCut(now, cut));
+  const healed = before.cuts.filter(
+    (cut) => !isCut(now, cut) && isListed(cut.from) && isListed(cut.to),
+  );
   if (healed.length > 0) {
     const links = now.cuts.length > 0 ? `: ${cutsText({ ...before, cuts: healed })}` : "";
     added.push({ text: `Partition healed${links}`, tone: "good" });
@@ -156,12 +159,18 @@ function memberEvents(
   if (before === undefined) return [{ text: "A member was added", tone: "good" }];
 
   const added: EventSummary[] = [];
-  const was = before.raft;
   const silentSinceMs =
     before.health === "up" && !before.indirect ? member.lastSeenAtMs : undefined;
+  const time = silentSinceMs ? { atMs: silentSinceMs } : {};
   if (health !== before.health && lastState !== undefined && lastState !== "new") {
     const change = health === "up" && lastState === "up" ? "reachable" : health;
-    added.push({ ...healthTexts[change], ...(silentSinceMs && { atMs: silentSinceMs }) });
+    added.push({ ...healthTexts[change], ...time });
+  }
+
+  // A leader that is paused or unreachable keeps its role until it learns of a successor.
+  const wasDown = lastState === "down";
+  if (health === "down" && !wasDown && leaderTermOf(before) !== undefined) {
+    added.push({ ...lostLeadership, ...time });
   }
 
   const term = leaderTermOf(member);
@@ -174,7 +183,8 @@ function memberEvents(
 
   // Unless a member is up, `raft` is only its last known state.
   if (health === "up" && raft !== undefined && term === undefined) {
-    const isTimeUpperBound = before.health === "silent" || was === undefined;
+    const isTimeUpperBound = before.health === "silent" || before.raft === undefined;
+    const was = wasDown ? undefined : before.raft;
     added.push(...roleEvents(was, raft).map((one) => ({ ...one, isTimeUpperBound })));
   }
 
@@ -192,8 +202,7 @@ function roleEvents(was: RaftView | undefined, { role, term }: RaftView): EventS
 
   if (role === "candidate") return [{ text: `started an election for term ${term}`, tone: "warn" }];
   if (role === "preCandidate") return [{ text: "started a pre-vote", tone: "warn" }];
-  // It may have stepped down, or have been restarted.
-  return was?.role === "leader" ? [{ text: "is no longer the leader", tone: "warn" }] : [];
+  return was?.role === "leader" ? [lostLeadership] : [];
 }
 
 /** A member that has just started is not yet connected, which is no loss of its quorum. */

@@ -1,8 +1,7 @@
 // Explains which members cannot write, and why.
 import type { Scene, SceneMember } from "../../protocol/inspect/scene.ts";
+import { listNames } from "../text/memberNames.ts";
 import { describeWriteObstacle, findSceneLeader, isCut } from "./story.ts";
-
-const nameList = new Intl.ListFormat("en-GB");
 
 /** Returns sentences. A missing quorum is reported even if no client tries to write. */
 export function explainWriteObstacles(scene: Scene): readonly string[] {
@@ -18,7 +17,7 @@ export function explainWriteObstacles(scene: Scene): readonly string[] {
   sentences.push(...others.flatMap((member) => explainMissingLeader(scene, member) ?? []));
   if (cutOff.length === 0) return sentences;
 
-  const names = nameList.format(cutOff.map(({ name }) => name));
+  const names = listNames(cutOff);
   const isOne = cutOff.length === 1;
   const state = reporting.some((member) => reachesMajority(scene, member))
     ? `${isOne ? "is" : "are"} cut off from the majority`
@@ -36,6 +35,18 @@ function explainMissingLeader(scene: Scene, member: SceneMember): string | undef
     return `${member.name} is cut off from the leader ${leader.name}, ${effect}.`;
   }
   return member.lacksLeader ? `${member.name} reports no leader, ${effect}.` : undefined;
+}
+
+/** Explains etcd's error "unhealthy cluster" for a change of the membership. */
+export function explainRefusedChange(scene: Scene): string {
+  const refusal =
+    "The cluster refused the change, because too few members would be active for a quorum.";
+  const leader = findSceneLeader(scene);
+  if (leader === undefined) return refusal;
+
+  const unreached = scene.members.filter((one) => !one.isLearner && !reaches(scene, leader, one));
+  if (unreached.length === 0) return refusal;
+  return `${refusal} The leader does not reach ${listNames(unreached)}.`;
 }
 
 /** Whether the scene has the member's own current report. */

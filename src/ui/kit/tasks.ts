@@ -70,7 +70,8 @@ export interface Action {
   readonly isBusy: boolean;
   /** Why the last action failed. */
   readonly problem: string | undefined;
-  run(act: () => Promise<unknown>): void;
+  /** @param title names the action in its error, which may appear after the subject has changed. */
+  run(act: () => Promise<unknown>, title?: string): void;
 }
 
 /** Counts the actions that the user has started anywhere on the page. */
@@ -82,15 +83,16 @@ export function useAction(subject?: unknown): Action {
   const [failure, setFailure] = useState<{ readonly text: string; readonly actions: number }>();
   useLayoutEffect(() => setFailure(undefined), [subject]);
 
-  function onError(error: unknown): void {
-    setFailure({ text: describeFailedAction(error), actions: startedActions.value });
+  function onError(error: unknown, title: string | undefined): void {
+    const reason = describeFailedAction(error);
+    setFailure({ text: title ? `${title}: ${reason}` : reason, actions: startedActions.value });
   }
 
-  function run(act: () => Promise<unknown>): void {
+  function run(act: () => Promise<unknown>, title?: string): void {
     startedActions.value++;
     setRunning((count) => count + 1);
     act()
-      .catch(onError)
+      .catch((error) => onError(error, title))
       .finally(() => setRunning((count) => count - 1));
   }
 

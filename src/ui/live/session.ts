@@ -55,13 +55,15 @@ function compareMembers(a: MemberDirectoryEntry, b: MemberDirectoryEntry): numbe
 }
 
 export class Session {
-  readonly phase = signal<"connecting" | "needsLogin" | "open">("connecting");
+  /** The phase is "rejected" while the cluster rejects the credentials of `quorlet ui`. */
+  readonly phase = signal<"connecting" | "needsLogin" | "rejected" | "open">("connecting");
   /** Why the last attempt to connect failed. */
   readonly connectionError = signal("");
   readonly hello = signal<Hello | undefined>(undefined);
   readonly isRoot = signal(false);
   readonly alarms = signal<readonly string[]>([]);
   readonly noSpaceRaisers = signal<readonly Id[]>([]);
+  readonly corruptMembers = signal<readonly Id[]>([]);
   /** Names the members whose data differ. */
   readonly differences = signal("");
   /** Describes the histories that accept writes, if there are several. */
@@ -70,8 +72,8 @@ export class Session {
   readonly slowedClients = signal<readonly { member: string; client: string; reason: string }[]>(
     [],
   );
-  /** If this page can no longer reach all members, the address of a page that could. */
-  readonly reopenAt = signal<string | undefined>(undefined);
+  /** Why this page would reach more members after a reload. */
+  readonly reloadReason = signal<"newMember" | "otherCluster" | undefined>(undefined);
   /** While this page could not be reloaded, the address of one that could. */
   readonly runningAt = signal<string | undefined>(undefined);
 
@@ -90,6 +92,7 @@ export class Session {
   #directory: readonly MemberDirectoryEntry[] = [];
   /** The sample from which `#directory` and the alarms were taken. */
   #listing: ActivitySample | undefined;
+  #hasSample = false;
   #activeFaults: ActiveFaults = { down: [], paused: [], cuts: [] };
 
   constructor(credentials: Credentials | undefined) {
@@ -102,7 +105,7 @@ export class Session {
       trusts: (ids) => this.#trusts(ids),
       onHello: (hello) => this.#onHello(hello),
       onSample: (sample, link) => {
-        if (link === this.links.home) this.connectionError.value = "";
+        if (link === this.links.home) this.#onHomeSample();
         // Two addresses may lead to one member, whose work must count once.
         if (this.links.of(link.id ?? "") === link) this.#onSample(sample);
       },
@@ -113,7 +116,7 @@ export class Session {
 
     // The content security policy allows only the members that existed when the page was loaded.
     const onBlocked = ({ blockedURI }: SecurityPolicyViolationEvent): void => {
-      if (blockedURI.startsWith("ws")) this.reopenAt.value = location.pathname;
+      if (blockedURI.startsWith("ws")) this.reloadReason.value = "newMember";
     };
     addEventListener("securitypolicyviolation", onBlocked, { signal: this.#closing.signal });
   }
@@ -167,24 +170,37 @@ export class Session {
     const isSame = !differ(trusted, ids) && !lacksHistory;
 
     if (isSame) this.#trusted = ids;
-    else if (this.links.newestSample() === undefined) this.reopenAt.value = location.pathname;
+    else this.#onOtherCluster();
     return isSame;
   }
 
   #onHello(hello: Hello): boolean {
     const { clusterId } = this.hello.value ?? hello;
     if (hello.clusterId === clusterId) this.hello.value = hello;
-    else if (this.links.newestSample() === undefined) this.reopenAt.value = location.pathname;
+    else this.#onOtherCluster();
     return hello.clusterId === clusterId;
   }
 
+  #onOtherCluster(): void {
+    if (this.links.newestSample() === undefined) this.reloadReason.value = "otherCluster";
+  }
+
+  #onHomeSample(): void {
+    this.connectionError.value = "";
+    if (this.phase.value === "rejected") this.phase.value = "connecting";
+  }
+
   #onSample(sample: ActivitySample): void {
-    const isFirst = this.phase.value === "connecting";
+    if (this.phase.value === "rejected") return;
+    if (this.reloadReason.value === "otherCluster") this.reloadReason.value = undefined;
+
+    const isFirst = !this.#hasSample;
+    this.#hasSample = true;
     this.history.onSample(sample);
     if (isFirst || this.history.isLate) this.#addScene();
+    if (this.phase.value === "connecting") this.phase.value = "open";
     if (!isFirst) return;
 
-    this.phase.value = "open";
     void this.#followPermissions();
     if (this.hello.value?.hasFaults) void this.#followFaults();
   }
@@ -192,7 +208,11 @@ export class Session {
   #onError(message: string, link: MemberLink): void {
     if (link === this.links.home) this.connectionError.value = message;
 
-    if (this.#isProxy || !this.#loginErrors.some((error) => message.includes(error.message))) {
+    if (!this.#loginErrors.some((error) => message.includes(error.message))) return;
+
+    // A member responds to Hello without a login, whereas `quorlet ui` logs in first.
+    if (this.#isProxy || this.hello.value === undefined) {
+      if (link === this.links.home) this.phase.value = "rejected";
       return;
     }
     // A client certificate identifies its user only to the member that served the page.
@@ -228,13 +248,14 @@ export class Session {
   }
 
   #addScene(): void {
+    // The members would only seem to be unreachable.
+    if (this.phase.value === "rejected") return;
+
     const sample = this.links.newestSample();
     if (sample !== undefined) this.#updateFromSample(sample);
     if (this.#directory.length === 0) return;
 
-    const { home, responsiveUrl } = this.links;
-    const isHomeDown = nowMs() - (home.sampleAtMs ?? 0) > homeSilenceMsMax && !home.isResponsive;
-    this.runningAt.value = isHomeDown && !this.#isProxy ? responsiveUrl : undefined;
+    this.runningAt.value = this.#findOtherPage();
 
     const members = this.#directory.map(({ id, name, isLearner }) => ({
       id,
@@ -263,7 +284,7 @@ export class Session {
   #updateFromSample(sample: ActivitySample): void {
     const { isRoot, historyId } = sample;
     this.#listing = chooseListing(this.#listing, sample);
-    const { roster: directory, alarms, noSpaceRaisers = [] } = this.#listing;
+    const { roster: directory, alarms, noSpaceRaisers = [], corruptMembers = [] } = this.#listing;
 
     this.#directory = directory.toSorted(compareMembers);
     this.links.follow(directory, this.#isProxy);
@@ -271,11 +292,18 @@ export class Session {
     this.historyId.value = historyId;
     this.alarms.value = alarms;
     this.noSpaceRaisers.value = noSpaceRaisers;
+    this.corruptMembers.value = corruptMembers;
+  }
 
-    // Members admit only the pages of members.
-    if (!this.#isProxy && !directory.some(({ id }) => id === this.links.home.id)) {
-      this.reopenAt.value = this.links.otherUrls[0];
-    }
+  /** Returns the page of another member, if the address of this page no longer leads to one. */
+  #findOtherPage(): string | undefined {
+    const { home, responsiveUrl, otherUrls } = this.links;
+    const isHomeDown = nowMs() - (home.sampleAtMs ?? 0) > homeSilenceMsMax && !home.isResponsive;
+    if (!isHomeDown || this.#isProxy) return undefined;
+
+    // Members admit only the pages of members, so they may run although they seem unreachable.
+    const isHomeRemoved = !this.#directory.some(({ id }) => id === home.id);
+    return responsiveUrl ?? (isHomeRemoved ? otherUrls[0] : undefined);
   }
 
   #deriveState(id: Id): Omit<SceneMember, "id" | "name"> {

@@ -2,7 +2,6 @@
 
 import { sizeText } from "../../base/text/sizeText.ts";
 import { requestUsage } from "../../client/kv/usage.ts";
-import type { Id, SceneMember } from "../../protocol/inspect/scene.ts";
 import {
   adviceRequest,
   findFullest,
@@ -13,6 +12,7 @@ import { Problem } from "../kit/parts.tsx";
 import { formatHref } from "../kit/route.ts";
 import { useLoaded } from "../kit/tasks.ts";
 import type { Session } from "../live/session.ts";
+import { describeRaisers } from "../text/alarmText.ts";
 import { shownKey } from "../text/byteText.ts";
 
 /** Each count reads the whole store. */
@@ -32,21 +32,12 @@ export function NoSpaceAlarm({ session }: { readonly session: Session }) {
 
   const sentences = [
     "The alarm NOSPACE is active: writes that need space are rejected, but reads and deletions work.",
-    ...raisers.map((id) => describeRaiser(id, members)),
+    describeRaisers(raisers, members),
     lacksMemory
       ? "The index of keys has no memory left; run quorlet doctor for the remedy."
       : "Free space, or raise the quota: the setting storage-quota, or --quota-backend-bytes on a member with that flag.",
   ];
   return <Problem text={sentences.join(" ")} />;
-}
-
-/** Only the member that has raised an alarm clears it automatically. */
-function describeRaiser(id: Id, members: readonly SceneMember[]): string {
-  const { name = `Member ${id}`, health } = members.find((member) => member.id === id) ?? {};
-  if (health === "up") return `${name} raised it.`;
-
-  const state = health === "down" || health === "paused" ? health : "unreachable";
-  return `${name} raised it and is ${state}, so it lasts until that member returns or you run quorlet alarm disarm.`;
 }
 
 export function NoSpaceAdvice({ session }: { readonly session: Session }) {
