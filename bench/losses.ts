@@ -1,7 +1,7 @@
 // Compares each cluster's CPU time, rate and latency with those of its peer, for --loss-max.
 import { computeRatio, type Figure, figures, operationFigure } from "./pairs.ts";
 import { boundRatio, decides, type Ratio } from "./ratio.ts";
-import { digits } from "./report/table.ts";
+import { quantityText } from "./report/table.ts";
 import { type BenchResult, listWatchRows, unitsOf } from "./result.ts";
 import { findPeerPairs, groupByRow, type Pair, type Side, unique } from "./sides.ts";
 import { counted } from "./targets/setup.ts";
@@ -108,6 +108,6 @@ function describeLoss(
   const doubt = isInconclusive ? `inconclusive after ${rounds}: ` : "";
   const change = `${percent(estimate).replace("-", "")} % ${estimate < 1 ? "less" : "more"}`;
   const range = interval ? ` (${interval.map(percent).join(" to ")} %)` : "";
-  const values = `${digits(dividend)} ${unit} for ${own?.name} against ${digits(divisor)} ${unit}`;
+  const values = `${quantityText(dividend, unit)} for ${own?.name} against ${quantityText(divisor, unit)}`;
   return `${own?.row}: ${doubt}${change} ${name} than ${peer?.name}${range}: ${values}`;
 }

@@ -8,7 +8,7 @@ import {
   type Round,
   unpairedRatio,
 } from "./ratio.ts";
-import { digits } from "./report/table.ts";
+import { quantityText } from "./report/table.ts";
 import {
   type BenchResult,
   chooseMemoryFigure,
@@ -70,7 +70,7 @@ const mediansByRatio = {
 
 export function formatMedian(medians: RowMedians, ratio: RatioName): string {
   const [name, unit] = mediansByRatio[ratio];
-  return `${digits(medians[name])} ${ratio === "perSec" ? medians.rateUnit : unit}`;
+  return quantityText(medians[name], ratio === "perSec" ? medians.rateUnit : unit);
 }
 
 export type Figure = (result: BenchResult) => number | undefined;

@@ -5,6 +5,8 @@ import { counted } from "../targets/setup.ts";
 import { inconclusivePasses, type Limits } from "../thresholds.ts";
 import { buildSentences } from "./answerSentences.ts";
 import { buildTables } from "./answerTables.ts";
+import { wrapSentences } from "./conclusion.ts";
+import { describeLimits } from "./explanationTables.ts";
 import { buildQuestion } from "./question.ts";
 import { collectWarnings, differencesOfPair, failureTables } from "./summaryTables.ts";
 import { type Table, textTable, wrap } from "./table.ts";
@@ -17,6 +19,8 @@ export interface Answer {
   readonly sentences: readonly string[];
   /** The most important warning comes first. */
   readonly warnings: readonly string[];
+  /** What limited each point, according to --explain. */
+  readonly bottlenecks: readonly string[];
 }
 
 /** A terminal's 25 lines must also hold the plan, the file names and a cluster's notices. */
@@ -31,6 +35,7 @@ export function buildAnswer(results: Side, limits: Limits = {}): Answer {
     tables: buildTables(results, question),
     sentences: buildSentences(results, question, targets),
     warnings: buildWarnings(results, limits),
+    bottlenecks: describeLimits(results),
   };
 }
 
@@ -71,12 +76,14 @@ function describeFailures([first = [], ...others]: Table["rows"]): string {
 }
 
 export function answerLines(answer: Answer): readonly string[] {
+  if (answer.bottlenecks.length > 0) return explainedAnswerLines(answer);
+
   const { targetLines, tables, sentences, warnings } = answer;
   const opening = targetLines.flatMap((line) => wrap(line));
   // A table begins with an empty line.
   const tableLines = tables.flatMap(textTable).slice(opening.length > 0 ? 0 : 1);
   const figureLines = [...opening, ...tableLines];
-  const textLines = sentences.flatMap((sentence) => wrap(sentence));
+  const textLines = sentences.flatMap(wrapSentences);
 
   const isFull = figureLines.length + textLines.length + warningLinesMin >= linesMax;
   const hasGap = warnings.length > 0 ? !isFull : textLines.length > 0;
@@ -85,6 +92,18 @@ export function answerLines(answer: Answer): readonly string[] {
   const lines = [...figureLines, ...gap, ...textLines];
   const freeLines = Math.max(warningLinesMin, linesMax - lines.length);
   return [...lines, ...fitWarnings(warnings, freeLines)];
+}
+
+/** The output of --explain is longer than a screen, so it ends with the limits and the verdict. */
+function explainedAnswerLines(answer: Answer): readonly string[] {
+  const { targetLines, tables, sentences, warnings, bottlenecks } = answer;
+  const paragraphs = [
+    tables.flatMap(textTable).slice(1),
+    warnings.flatMap((text) => wrap(text)),
+    bottlenecks.flatMap((text) => wrap(text)),
+    [...targetLines.flatMap((text) => wrap(text)), ...sentences.flatMap(wrapSentences)],
+  ];
+  return paragraphs.flatMap((lines) => (lines.length > 0 ? ["", ...lines] : [])).slice(1);
 }
 
 /** The first warning is shown even if it does not fit. */

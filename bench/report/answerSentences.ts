@@ -6,7 +6,7 @@ import { boundRatio } from "../ratio.ts";
 import { offeredRate, reachedFixedRate } from "../result.ts";
 import { groupBy, type Side, serverOf, unique } from "../sides.ts";
 import { describeTrends } from "../trend.ts";
-import { factorMin } from "./conclusion.ts";
+import { factorMin, joinSentences } from "./conclusion.ts";
 import { experimentConclusions } from "./figures.ts";
 import type { Entry, Question } from "./question.ts";
 import { concludeFromPair, concludeFromRuns } from "./runConclusion.ts";
@@ -114,5 +114,5 @@ function compareWithPeers({ entries, pairs }: Question): string {
     const peer = group.flatMap(([, side]) => asRows(side));
     return concludeFromPair(own, peer);
   });
-  return verdicts.join(" ");
+  return joinSentences(verdicts);
 }

@@ -1,6 +1,6 @@
 // The verdict of a comparison: where the first side won, where it lost, and what is in doubt.
 import type { Ratio } from "../ratio.ts";
-import { digits, wrap } from "./table.ts";
+import { columnsMax, digits, escapeMarkdown, wrap } from "./table.ts";
 
 export interface Measure {
   /** A name such as "throughput". */
@@ -43,13 +43,14 @@ export const singleRunsDoubt = "the noise of single runs is unknown";
 /** Equal clusters can differ by this factor. */
 export const factorMin = 1.05;
 const namedCasesMax = 2;
+const bullet = "- ";
 
 export const listed = (parts: readonly string[]): string =>
   new Intl.ListFormat("en-GB").format(parts);
 
 /**
  * The wins and the losses, followed by any inconclusive differences, failures and doubts. It begins
- * with the first measure, whatever its outcome.
+ * with the first measure, whatever its outcome. Several kinds of loss form a list, a line each.
  */
 export function formatConclusion({
   first,
@@ -59,7 +60,7 @@ export function formatConclusion({
   doubts,
 }: Comparison): string {
   const wins = listed(measures.flatMap(describeWins));
-  const losses = listed(measures.flatMap(describeLosses));
+  const losses = measures.flatMap(describeLosses);
   const describeAll = (some: readonly Measure[]): string =>
     listed(some.flatMap((measure) => describeLargest(measure, measure.ratios)));
   const all = describeAll(measures);
@@ -74,22 +75,25 @@ export function formatConclusion({
   );
 
   const claims: string[] = [];
-  if (wins) claims.push(`won in ${wins}`);
-  if (losses) claims.push(`lost in ${losses}`);
+  if (wins) claims.push(`won in ${wins}.`);
+  if (losses.length === 1) claims.push(`lost in ${losses[0]}.`);
+  if (losses.length > 1) claims.push(["lost in:", ...losses].join(`\n${bullet}`));
   if (outcome === "loss") claims.reverse();
   if (main && claims.length > 0 && outcome === "open") {
-    claims.unshift(`measured ${describeAll([main])}, but that is inconclusive`);
+    claims.unshift(`measured ${describeAll([main])}, but that is inconclusive.`);
   }
   if (main && claims.length > 0 && outcome === "equal") {
     const ties = others.filter((measure) => measure.isSpeed && summarize(measure) === "equal");
-    claims.unshift(`had no clear difference in ${describeAll([main, ...ties])}`);
+    claims.unshift(`had no clear difference in ${describeAll([main, ...ties])}.`);
   }
 
   const sentences: string[] = [];
   if (!all) {
     sentences.push(`No figure of ${first} could be compared with ${second}.`);
   } else if (claims.length > 0) {
-    sentences.push(`Against ${second}, ${first} ${claims.join(". It ")}.`);
+    for (const [at, claim] of claims.entries()) {
+      sentences.push(at === 0 ? `Against ${second}, ${first} ${claim}` : `It ${claim}`);
+    }
     if (open) sentences.push(`Inconclusive: ${open}.`);
   } else if (open || outcome === "open") {
     sentences.push(`Against ${second}, ${first} measured ${all}, but that is inconclusive.`);
@@ -99,8 +103,33 @@ export function formatConclusion({
 
   const reasons = [...describeFailures(failures), ...doubts].filter(Boolean);
   if (reasons.length > 0) sentences.push(`Caution: ${reasons.join("; ")}.`);
-  return sentences.join(" ");
+  return joinSentences(sentences);
 }
+
+/** A sentence that follows a list begins a new line. */
+export function joinSentences(sentences: readonly string[]): string {
+  let text = "";
+  for (const sentence of sentences) {
+    const followsList = text.split("\n").at(-1)?.startsWith(bullet);
+    if (text !== "") text += followsList ? "\n" : " ";
+    text += sentence;
+  }
+  return text;
+}
+
+/** Wraps sentences for a terminal. The items of a list have a hanging indent. */
+export function wrapSentences(text: string): readonly string[] {
+  return text.split("\n").flatMap((line) => {
+    if (!line.startsWith(bullet)) return wrap(line);
+
+    const parts = wrap(line.slice(bullet.length), columnsMax - bullet.length);
+    return parts.map((part, at) => (at === 0 ? bullet : " ".repeat(bullet.length)) + part);
+  });
+}
+
+/** Each line becomes a paragraph, or an item of a list. */
+export const markdownSentences = (text: string): string =>
+  text.split("\n").map(escapeMarkdown).join("\n\n");
 
 function describeFailures(failures: Comparison["failures"]): readonly string[] {
   return [...new Set(failures.map(({ side }) => side))].map((side) => {
@@ -111,7 +140,7 @@ function describeFailures(failures: Comparison["failures"]): readonly string[] {
 }
 
 export const conclusionLines = (conclusions: readonly string[]): readonly string[] =>
-  conclusions.flatMap((text) => ["", ...wrap(`Verdict: ${text}`)]);
+  conclusions.flatMap((text) => ["", ...wrapSentences(`Verdict: ${text}`)]);
 
 type Outcome = "win" | "loss" | "open" | "equal";
 

@@ -94,30 +94,48 @@ function addRunToTitles(
   return tables.map((table) => ({ ...table, title: `${table.title} (${runTitle(run)})` }));
 }
 
-/** The limit of each point, for output that omits the single runs. */
-export function limitLines(results: readonly BenchResult[]): readonly string[] {
+/** The limit of each point, for the answer. */
+export const describeLimits = (results: readonly BenchResult[]): readonly string[] =>
+  describePoints(results, listLimit);
+
+/** The notes of each point, for output that omits the single runs. */
+export const noteLines = (results: readonly BenchResult[]): readonly string[] =>
+  describePoints(results, listNotes).flatMap((text) => wrap(text));
+
+/** A text that all points share is given once, without their names. */
+function describePoints(
+  results: readonly BenchResult[],
+  listTexts: (run: BenchResult) => readonly string[],
+): readonly string[] {
   const runs = typicalRuns(results);
+  const points = groupByRow(results).flatMap(groupBySide);
   const isCommon = (text: string): boolean =>
-    runs.every((run) => run.step === undefined && explanationLines(run).includes(text));
+    runs.length === points.length &&
+    runs.every((run) => run.step === undefined && listTexts(run).includes(text));
 
   const own = runs.flatMap((run) => {
-    const texts = explanationLines(run).filter((text) => !isCommon(text));
+    const texts = listTexts(run).filter((text) => !isCommon(text));
     return texts.length > 0 ? `${runTitle(run)}: ${texts.join(" ")}` : [];
   });
-  const common = unique(runs.flatMap(explanationLines)).filter(isCommon);
-  return [...own, ...common].flatMap((text) => wrap(text));
+  const common = unique(runs.flatMap(listTexts)).filter(isCommon);
+  return [...own, ...common];
 }
 
 /** The limit and the notes, for the end of each run. */
-export function explanationLines({ explanation }: BenchResult): readonly string[] {
-  const { limit, notes = [], cpu } = explanation ?? {};
-  const [file] = cpu?.files ?? [];
+export const explanationLines = (run: BenchResult): readonly string[] => [
+  ...listLimit(run),
+  ...listNotes(run),
+];
 
-  const lines: string[] = [];
-  if (limit) lines.push(`${limit.sentence} ${limit.advice}`);
-  for (const line of notes) lines.push(line);
-  if (file !== undefined) lines.push(`The .cpuprofile files are in ${dirname(file)}`);
-  return lines;
+function listLimit({ explanation }: BenchResult): readonly string[] {
+  const limit = explanation?.limit;
+  return limit ? [`${limit.sentence} ${limit.advice}`] : [];
+}
+
+function listNotes({ explanation }: BenchResult): readonly string[] {
+  const { notes = [], cpu } = explanation ?? {};
+  const [file] = cpu?.files ?? [];
+  return file === undefined ? notes : [...notes, `The .cpuprofile files are in ${dirname(file)}`];
 }
 
 const hasNoSyncs = ({ setup, explanation }: BenchResult): boolean =>

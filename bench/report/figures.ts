@@ -5,7 +5,7 @@ import type { BenchResult } from "../result.ts";
 import { findPairs, groupByRow, groupBySide, type Side, unique } from "../sides.ts";
 import { wasDisturbed } from "../warnings.ts";
 import { formatCase, formatConclusion, type Measure, singleRunsDoubt } from "./conclusion.ts";
-import { digits, type Table } from "./table.ts";
+import { digits, quantityText, type Table } from "./table.ts";
 
 /** More cases than this become the lines of their table. */
 const caseColumnsMax = 4;
@@ -110,7 +110,7 @@ function costMeasures(first: Side, second: Side): readonly Measure[] {
 
       const unit = /, (.+)$/.exec(cost)?.[1] ?? "";
       const formatValues = (values: readonly number[]): string =>
-        `${numberText(computeSpread(values)?.median ?? 0)} ${unit}`.trim();
+        quantityText(computeSpread(values)?.median, unit);
       const text = formatCase(ratio.estimate, formatValues(own), formatValues(other));
       return { ...ratio, name: runs[0]?.row ?? "", ratio: ratio.estimate, text };
     }),

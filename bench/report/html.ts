@@ -162,7 +162,7 @@ main { max-width: 1120px; margin: 0 auto; padding: 24px min(24px, 3vw); }
 h1 { font-size: 24px; margin-top: 0; overflow-wrap: anywhere; }
 h2 { font-size: 18px; margin: 36px 0 0; } h3 { margin: 28px 0 0; font-size: 15px; }
 p { margin: 4px 0 8px; color: var(--soft); } code { font-size: 12px; overflow-wrap: anywhere; }
-.verdict { max-width: 90ch; font-size: 16px; color: var(--ink); }
+.verdict { max-width: 90ch; font-size: 16px; color: var(--ink); white-space: pre-line; }
 dl { padding: 14px 16px; border-radius: 8px; background: var(--card); color: var(--soft); }
 dd { margin: 0; } dd b { display: block; font-size: 22px; color: var(--ink); }
 dd, td, .lines { white-space: pre-line; }

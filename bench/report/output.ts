@@ -20,9 +20,9 @@ import { usesExisting } from "../targets/openTarget.ts";
 import { inconclusivePasses, type Limits, targetViolations, violations } from "../thresholds.ts";
 import { type Answer, answerLines, buildAnswer } from "./answer.ts";
 import { summaryCharts } from "./charts.ts";
-import { conclusionLines } from "./conclusion.ts";
+import { conclusionLines, markdownSentences } from "./conclusion.ts";
 import { formatCsv } from "./csv.ts";
-import { briefExplanationTables, explanationTables, limitLines } from "./explanationTables.ts";
+import { briefExplanationTables, explanationTables, noteLines } from "./explanationTables.ts";
 import { experimentTables } from "./figures.ts";
 import { htmlReport } from "./html.ts";
 import { pointOperationTables } from "./operationTables.ts";
@@ -30,7 +30,7 @@ import { standaloneSvg } from "./picture.ts";
 import { briefLines, detailLines } from "./runText.ts";
 import { setupTables, summaryTables } from "./summaryTables.ts";
 import type { Chart } from "./svg.ts";
-import { escapeMarkdown, machineLine, markdownTable, type Table, textTable } from "./table.ts";
+import { machineLine, markdownTable, type Table, textTable } from "./table.ts";
 import { keepEarlierOutput, outputTypes, writeOutput } from "./writeOutput.ts";
 
 interface Invocation {
@@ -103,9 +103,9 @@ export class Output {
       jsonl: records.map((record) => `${JSON.stringify(record)}\n`).join(""),
       md: [
         heading,
-        ...sentences.map((text) => `${escapeMarkdown(text)}\n`),
+        ...sentences.map((text) => `${markdownSentences(text)}\n`),
         ...tables.map(markdownTable),
-        ...conclusions.map((text) => `**Verdict:** ${escapeMarkdown(text)}\n`),
+        ...conclusions.map((text) => `**Verdict:** ${markdownSentences(text)}\n`),
       ].join("\n"),
       html,
       ...(charts.length > 0 && { svg: standaloneSvg(charts) }),
@@ -181,13 +181,13 @@ function withoutOperations(answer: Answer, results: readonly BenchResult[]): Ans
   return { ...answer, tables: answer.tables.filter(({ title }) => !shown.includes(title)) };
 }
 
-/** Like a table, the limits begin with an empty line. */
+/** Like a table, the notes begin with an empty line. */
 function listFindings(
   results: readonly BenchResult[],
   tables: readonly Table[],
 ): readonly string[] {
-  const limits = limitLines(results);
-  return [...(limits.length > 0 ? ["", ...limits] : []), ...tables.flatMap(textTable)];
+  const notes = noteLines(results);
+  return [...(notes.length > 0 ? ["", ...notes] : []), ...tables.flatMap(textTable)];
 }
 
 export async function reportResults(

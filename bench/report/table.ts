@@ -135,6 +135,23 @@ export function digits(value: number | undefined): string {
   return value.toFixed(value >= 10 ? 1 : 2);
 }
 
+/** The units of each quantity, from the smallest, with their sizes. */
+const unitScales: readonly Readonly<Record<string, number>>[] = [
+  { µs: 1, ms: 1e3, s: 1e6 },
+  { bytes: 1, B: 1, KiB: 2 ** 10, MiB: 2 ** 20, GiB: 2 ** 30 },
+];
+
+/** Formats a time or a size in the largest unit that it reaches. Other units remain as they are. */
+export function quantityText(value: number | undefined, unit: string): string {
+  const scale = unitScales.find((units) => Object.hasOwn(units, unit)) ?? {};
+  const amount = (value ?? 0) * (scale[unit] ?? 0);
+  const fitting = Object.entries(scale).findLast(([, size]) => size <= amount);
+  if (fitting === undefined) return `${digits(value)} ${unit}`.trim();
+
+  const [name, size] = fitting;
+  return `${digits(amount / size)} ${name}`;
+}
+
 export function ratioText(ratio: Pick<Ratio, "estimate" | "interval"> | undefined): string {
   if (ratio === undefined) return "unknown";
 

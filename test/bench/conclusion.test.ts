@@ -5,11 +5,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { concludeFromCells } from "../../bench/conditions/conclusion.ts";
 import { answerLines, buildAnswer } from "../../bench/report/answer.ts";
+import { markdownSentences } from "../../bench/report/conclusion.ts";
 import { htmlReport } from "../../bench/report/html.ts";
 import { runSteps } from "../../bench/report/progress.ts";
 import { concludeFromRuns } from "../../bench/report/runConclusion.ts";
 import { detailLines } from "../../bench/report/runText.ts";
 import { figureTables, warningTables } from "../../bench/report/summaryTables.ts";
+import { quantityText } from "../../bench/report/table.ts";
 import type { BenchResult } from "../../bench/result.ts";
 import { formatRowTitle } from "../../bench/result.ts";
 import { findWarnings } from "../../bench/warnings.ts";
@@ -34,6 +36,40 @@ test("the verdict names the losses, ignores noise, and begins the HTML report", 
   ]);
   assert.match(htmlReport(results), /<\/h1>\n<p class="verdict">Verdict: Against b/);
   assert.deepEqual(concludeFromRuns(runs("one", [80, 80], [])), []);
+});
+
+test("the verdict has a line for each kind of loss, with fitting units", () => {
+  const row = "put and get at 100/s, on a cluster with a long name";
+  const costly = { ...server, cpuUs: 1_070_000, writtenBytes: 21_504 };
+  const results = [
+    resultOf({ perSec: 100_000, server: costly }),
+    resultOf({ name: "b", server: { ...server, cpuUs: 210_000 } }),
+    resultOf({ row, server: { ...server, anonMiB: 3_072 } }),
+    resultOf({ name: "b", row, server }),
+  ];
+
+  const answer = buildAnswer(results);
+  assert.deepEqual(answerLines(answer).slice(-7), [
+    "Verdict: Against b, a won in throughput (2.00×: 100000 ops/s against 50000 ops/s",
+    "for put × 1). It lost in:",
+    "- CPU time (5.10×: 1.07 s against 210 ms for put × 1)",
+    "- memory (10.2×: 3.00 GiB against 300 MiB for put and get at 100/s, on a cluster",
+    "  with a long name)",
+    "- bytes written (10.5×: 21.0 KiB against 2.00 KiB for put × 1)",
+    "Caution: the noise of single runs is unknown.",
+  ]);
+  assert.match(markdownSentences(answer.sentences.join()), /^- bytes written .*\n\nCaution/m);
+  assert.match(htmlReport(results), /lost in:\n- CPU time/);
+});
+
+test("only times and sizes change their unit", () => {
+  assert.equal(quantityText(0.004, "s"), "4.00 ms");
+  assert.equal(quantityText(4_096, "bytes"), "4.00 KiB");
+  assert.equal(quantityText(0.5, "µs"), "0.50 µs");
+  assert.equal(quantityText(0, "ms"), "0.00 ms");
+  assert.equal(quantityText(undefined, "ms"), "- ms");
+  assert.equal(quantityText(50_000, "ops/s"), "50000 ops/s");
+  assert.equal(quantityText(2, ""), "2.00");
 });
 
 test("a failed run is not a win", () => {
@@ -92,7 +128,7 @@ test("anonymous memory is shown separately, and is never compared with resident 
   );
   assert.match(
     concludeFromRuns([resultOf({ server }), resultOf({ name: "old" })]).join(),
-    /lost in memory \(25.0×: 2000 MiB against 80.0 MiB\)/,
+    /lost in memory \(25.0×: 1.95 GiB against 80.0 MiB\)/,
   );
 });
 

@@ -126,6 +126,7 @@ test("a long answer omits its empty line to make room for the warnings", () => {
     tables: [table],
     sentences,
     warnings: ["one", "two", "three"],
+    bottlenecks: [],
   });
   assert.equal(lines.length, 18, lines.join("\n"));
 });

@@ -29,6 +29,7 @@ import {
   sampledOperationsMax,
   warmUpMarks,
 } from "../../bench/load/operationSampler.ts";
+import { answerLines, buildAnswer } from "../../bench/report/answer.ts";
 import { briefExplanationTables, explanationTables } from "../../bench/report/explanationTables.ts";
 import { htmlReport } from "../../bench/report/html.ts";
 import { detailLines } from "../../bench/report/runText.ts";
@@ -418,6 +419,27 @@ test("an explanation fits into 80 columns, and a member's name stays text", () =
     assert.ok(lines.some((line) => line.startsWith("Members")));
     assert.ok(!htmlReport(some).includes("</script><b>"));
   }
+});
+
+test("an explained answer ends with the limit and the verdict", () => {
+  const limit = { ...findLimit(local), sentence: "The limit is the disk.", advice: "Replace it." };
+  const explanation = { limit, members: membersOf(), notes: ["A note."] };
+  const own = resultOf({ explanation, warnings: ["the run was short"] });
+
+  const checked = answerLines(buildAnswer([own], { p99: 1 }));
+  assert.ok(checked.includes("Warning: the run was short"));
+  assert.match(
+    checked.join("\n"),
+    /\n\nThe limit is the disk. Replace it.\n\na: misses the target: [^\n]*$/,
+  );
+
+  const peer = resultOf({ name: "b", perSec: 100 });
+  const [limits, verdict = ""] = answerLines(buildAnswer([own, peer]))
+    .join("\n")
+    .split("\n\n")
+    .slice(-2);
+  assert.equal(limits, "a: put × 1: The limit is the disk. Replace it.");
+  assert.match(verdict, /^Verdict: Against b/);
 });
 
 /** A point whose requests spend one millisecond per member in the quorum stage. */

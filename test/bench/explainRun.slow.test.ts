@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import type { Explanation } from "../../bench/explain/explanation.ts";
@@ -100,12 +101,18 @@ test("an existing cluster reports stages only to an administrator, and is not pr
   assert.ok(ofUser.notes.includes("No stages: they require a user with the role root."));
 });
 
-test("the explanation of a workload prints its table of operations once", async () => {
+test("the explanation of a workload prints its operations once, and ends with the limit and the verdict", async () => {
   const line =
-    "bench run --workload locks --members 1 --memory --clients 2 --duration 300ms --warmup-time 0s --explain --out";
-  const args = [serverEntry, ...line.split(" "), tempDir()];
+    "bench run --workload locks --members 1 --memory --clients 2 --duration 300ms --warmup-time 0s --p99 1m --explain --out";
+  const out = tempDir();
+  const args = [serverEntry, ...line.split(" "), out];
 
   const { stdout } = await promisify(execFile)(process.execPath, args);
 
   assert.equal(stdout.match(/^ +operation +count/gm)?.length, 1, stdout);
+  const [limit = "", verdict = ""] = stdout.split("\n\n").slice(-2);
+  const { explanation } = JSON.parse(readFileSync(join(out, "run.jsonl"), "utf8"));
+  const { sentence, advice } = explanation.limit;
+  assert.equal(limit.replace(/\s/g, ""), (sentence + advice).replace(/\s/g, ""));
+  assert.match(verdict, /^quorlet: .* the target/);
 });

@@ -146,7 +146,7 @@ test("the verdict of a curve names every clear loss", () => {
 
   assert.match(
     answer([...side("a", { p99: 50, cpuUs: 30, rssMiB: 200 }), ...peer]),
-    /no clear difference in throughput .* It lost in p99 latency .*10.0×.* CPU time .*3.00×.* memory .*4.00×/,
+    /no clear difference in throughput .* It lost in: - p99 latency .*10.0×.* - CPU time .*3.00×.* - memory .*4.00×/,
   );
   assert.match(
     answer([...side("a", { p99: 5, cpuUs: 10, rssMiB: 50 }), ...peer]),
@@ -163,11 +163,11 @@ test("at fixed rates that both sides reach, latency is compared instead of throu
   const peer = change(await sweep({ delayMs: 100 }, loads), { name: "peer" });
 
   const slower = answer([...(await sweep({ delayMs: 400 }, loads)), ...peer]);
-  assert.match(slower, /p99 ratio .* lost in p50 latency .* p99 latency/);
+  assert.match(slower, /p99 ratio .* lost in: - p50 latency .* - p99 latency/);
   assert.doesNotMatch(slower, /throughput/);
   assert.match(
     answer([...(await sweep({ capacityPerSec: 30 }, loads)), ...peer]),
-    /lost in throughput \(0.75×: [^)]* for 40\/s/,
+    /lost in: - throughput \(0.75×: [^)]* for 40\/s/,
   );
 });
 

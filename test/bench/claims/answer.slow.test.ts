@@ -9,7 +9,7 @@ import { type Experiment, generateExperiment } from "./experiment.ts";
 import { sentenceChecks } from "./sentences.ts";
 import { checkTable } from "./tables.ts";
 import { parse } from "./truth.ts";
-import { checkVerdict, type Sides } from "./verdict.ts";
+import { checkVerdict, inlineLosses, type Sides } from "./verdict.ts";
 
 const firstSeed = Number(process.env.QUORLET_SEED ?? 1);
 
@@ -25,7 +25,7 @@ test("every number and claim of an answer follows from the raw results", (t) => 
     try {
       assert.equal(answer.tables.length, 1);
       for (const table of answer.tables) checkTable(experiment, table);
-      for (const pattern of checkText(experiment, answer.sentences.join(" "))) {
+      for (const pattern of checkText(experiment, answer.sentences.map(inlineLosses).join(" "))) {
         unused.delete(pattern);
       }
       checkWarnings(experiment, answer.warnings);

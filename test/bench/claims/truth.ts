@@ -107,6 +107,14 @@ export function assertNumber(printed: string | undefined, value: number): void {
   assert.ok(isRounded, `${printed} is printed for ${value}`);
 }
 
+/** The units in which a figure may be printed, as multiples of the unit in which it is measured. */
+const unitSizes: Readonly<Record<string, Readonly<Record<string, number>>>> = {
+  "ops/s": { "ops/s": 1 },
+  µs: { µs: 1, ms: 1_000, s: 1_000_000 },
+  ms: { µs: 0.001, ms: 1, s: 1_000 },
+  MiB: { MiB: 1, GiB: 1_024 },
+};
+
 /** Checks a number with its unit, such as "4.00 ms". */
 export function assertFigure(
   printed: string | undefined,
@@ -114,9 +122,10 @@ export function assertFigure(
   figure: Figure,
   value = median(point, figure),
 ): void {
-  const [number, unit] = printed?.split(" ") ?? [];
-  assertNumber(number, value);
-  assert.equal(unit, figures[figure].unit);
+  const [number, unit = ""] = printed?.split(" ") ?? [];
+  const size = unitSizes[figures[figure].unit]?.[unit];
+  assert.ok(size, `${printed} has the wrong unit for ${figure}`);
+  assertNumber(number, value / size);
 }
 
 /** Returns the groups of a pattern that the text must match. */

@@ -34,6 +34,15 @@ export interface Sides {
 const allFigures = Object.keys(figures) as readonly Figure[];
 const distance = (ratio: number): number => Math.max(ratio, 1 / ratio);
 
+/** Rewrites a list of losses as a sentence, like that of the wins. Only a list may have several. */
+export function inlineLosses(text: string): string {
+  assert.doesNotMatch(text, /lost in [^:(]+\([^()]*\)(, | and )/);
+  return text.replace(/lost in:((?:\n- .+){2,})(\n?)/, (_, items: string, end: string) => {
+    const losses = items.split("\n- ").slice(1);
+    return `lost in ${losses.join(", ")}.${end && " "}`;
+  });
+}
+
 export function checkVerdict(experiment: Experiment, sides: Sides, text: string): void {
   const { first, second, pairs } = sides;
   const [body, caution] = parse(text, /^(.+?)\.(?: Caution: (.+)\.)?$/);
