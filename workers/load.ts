@@ -25,6 +25,6 @@ export async function generateLoad(task: LoadTask): Promise<LoadResult> {
 }
 
 /** Benchmark of applying commands. It opens and closes its LMDB environment within the task. */
-export function applyCommands({ options, round }: ApplyTask): Promise<ApplyResult> {
-  return runApply(options, round);
+export function applyCommands({ options, round, directory }: ApplyTask): Promise<ApplyResult> {
+  return runApply(options, round, directory);
 }

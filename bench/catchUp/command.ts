@@ -1,12 +1,13 @@
 // bench catch-up: a follower that catches up under load, and its effect on the other members.
 import { randomBytes } from "node:crypto";
-import { rmSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { Option } from "commander";
 import type { AddExperiment, Experiment, ExperimentOptions } from "../experiment/experiment.ts";
 import { retry, until } from "../experiment/waiting.ts";
 import { type Program, resolvePrograms } from "../harness/programs.ts";
+import { removeDir, tempDir } from "../harness/tempDir.ts";
 import { callMethod, inParallel, paths } from "../load/requests.ts";
 import { cpuMsOf, readUsage } from "../measure/usage.ts";
 import { count, etcdFlag, mebibytes, size } from "../options.ts";
@@ -139,11 +140,11 @@ async function fill(target: Target, { mib, valSize }: Options): Promise<void> {
 
 /** Measures the disk in the same way as `dd bs=256M count=1 conv=fsync`. */
 function sequentialMibPerSec(folder: string): number {
-  const path = join(folder, "sequential");
+  const directory = tempDir(folder);
   const data = Buffer.alloc(256 * mebibyte, 7);
   const startMs = performance.now();
-  writeFileSync(path, data, { flush: true });
+  writeFileSync(join(directory, "sequential"), data, { flush: true });
   const rate = (256 * 1000) / (performance.now() - startMs);
-  rmSync(path);
+  removeDir(directory);
   return rate;
 }

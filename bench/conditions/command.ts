@@ -15,6 +15,7 @@ import {
   loadFlags,
   only,
   outputFlags,
+  peerFirstFlag,
 } from "../options.ts";
 import { htmlPage } from "../report/html.ts";
 import { Output } from "../report/output.ts";
@@ -82,6 +83,7 @@ export function addConditions(program: Command, commandLine: string): void {
     ...only(loadFlags("put"), "seed generators"),
     ...only(clusterFlags(), "members tls auth"),
     dataDirFlag(),
+    peerFirstFlag(),
     ...only(outputFlags(), "json verbose report out"),
   ];
   for (const flag of flags) command.addOption(flag.helpGroup("Options:"));

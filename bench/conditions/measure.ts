@@ -175,6 +175,7 @@ class Runner implements AsyncDisposable {
     step: (server: Server, side: Side) => Promise<unknown>,
   ): Promise<void> {
     const order = [...this.#measurement.servers.entries()];
+    if (this.#measurement.options.peerFirst) order.reverse();
     // No server is the first to start, warm up and run in every set.
     if (this.#set % 2 === 1) order.reverse();
 

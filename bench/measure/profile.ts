@@ -1,10 +1,9 @@
 // Where the CPU time of Node processes goes, from samples of Linux's `perf`.
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { removeDir, tempDir } from "../harness/tempDir.ts";
 
 /** The first pattern that fits the file or the symbol of a sample names its part. */
 const parts = [
@@ -55,7 +54,7 @@ export async function profiled<Result>(
 ): Promise<Result & { readonly shares: Shares }> {
   if (pids.length === 0) throw new Error("--profile with --endpoints needs --pids");
 
-  const folder = mkdtempSync(join(tmpdir(), "quorlet-profile-"));
+  const folder = tempDir();
   const file = join(folder, "samples");
   try {
     const stop = await record(pids, file);
@@ -64,7 +63,7 @@ export async function profiled<Result>(
     const { stdout } = await promisify(execFile)("perf", args, { maxBuffer: reportBytesMax });
     return { ...result, shares: parseShares(stdout) };
   } finally {
-    rmSync(folder, { recursive: true, force: true });
+    removeDir(folder);
   }
 }
 

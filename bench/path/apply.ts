@@ -15,10 +15,14 @@ import { WorkloadEntries } from "./workloadEntries.ts";
 /** The profile is present with --explain. */
 export type ApplyResult = readonly [BenchResult, ThreadProfile?];
 
-export async function runApply(options: ApplyOptions, round: number): Promise<ApplyResult> {
+export async function runApply(
+  options: ApplyOptions,
+  round: number,
+  directory?: string,
+): Promise<ApplyResult> {
   const { workload, seed, total, duration, warmupTime } = options;
   const entries = workload ? new WorkloadEntries(workload, seed) : putEntries(options);
-  await using path = new ApplyPath(options);
+  await using path = new ApplyPath(options, directory);
 
   if (entries.initialKeys > 0) await path.run(entries, toRunLength(entries.initialKeys, undefined));
   for (const watched of entries.watched) path.watch(watched);

@@ -1,6 +1,6 @@
 // scale-restart --maintenance: the duration of each operation on a large store, and the latency of
 // another client's puts meanwhile.
-import { readdirSync, rmSync, statSync } from "node:fs";
+import { readdirSync, renameSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { emptyBytes } from "../../src/base/bytes.ts";
@@ -76,7 +76,8 @@ async function replace(cluster: ProcessCluster, at: number, leader: string): Pro
   const member = cluster.member(at);
   const ID = (await call(member.endpoint, "Maintenance/Status")).part("header")?.id("member_id");
   await cluster.kill9(at);
-  rmSync(cluster.dataDir(at), { recursive: true });
+  // Deleting the data here would add the work of the disk to the measured time.
+  renameSync(member.dataDir, `${member.dataDir}.replaced`);
   await retry(() => call(leader, "Cluster/MemberRemove", { ID }), changeRetries);
 
   const peerURLs = [member.peerUrl];

@@ -5,7 +5,7 @@ import { Option } from "commander";
 import { type AddExperiment, buildUsageResult, type Experiment } from "../experiment/experiment.ts";
 import { type Program, resolvePrograms } from "../harness/programs.ts";
 import { readUsage } from "../measure/usage.ts";
-import { type BenchOptions, count, etcdFlag, size } from "../options.ts";
+import { type BenchOptions, count, etcdFlag, peerFirstFlag, size } from "../options.ts";
 import { type BenchResult, usageResult } from "../result.ts";
 import { type StartedTarget, startTarget } from "../targets/started.ts";
 import { alternating } from "../turns.ts";
@@ -39,11 +39,13 @@ export function addRestart(add: AddExperiment): void {
       count("--rounds <n>", "restarts; with --maintenance, new clusters, and 1 by default", 3),
       count("--settle <ms>", "pause before and after each restart", settleMs),
       etcdFlag(),
+      peerFirstFlag(),
     ],
     run: async (experiment, options) => {
-      const { maintenance, rounds, peer } = options;
+      const { maintenance, rounds, peer, peerFirst } = options;
       const measure = maintenance ? measureMaintenance : measureRestarts;
-      for (const [, program] of alternating(resolvePrograms(peer), maintenance ? rounds : 1)) {
+      const programs = peerFirst ? resolvePrograms(peer).toReversed() : resolvePrograms(peer);
+      for (const [, program] of alternating(programs, maintenance ? rounds : 1)) {
         await measure(experiment, program, options);
       }
     },

@@ -56,7 +56,10 @@ function targetAndPeer(options: TargetOptions): readonly OpenTarget[] {
 
   const { peer, against = [], againstPids = [], againstLabel = "", connection } = options;
   const first = () => openTarget(options);
-  if (peer !== undefined) return [first, selectPeer(peer, options)];
+  if (peer !== undefined) {
+    const both = [first, selectPeer(peer, options)];
+    return options.peerFirst ? both.toReversed() : both;
+  }
   if (against.length === 0) return [first];
 
   const other = { name: againstLabel, endpoints: against, pids: againstPids };

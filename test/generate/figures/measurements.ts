@@ -71,5 +71,24 @@ export type MeasurementName = keyof typeof measurements;
 export const isMeasurementName = (name: string): name is MeasurementName =>
   Object.hasOwn(measurements, name);
 
+/** The commands of one repetition, counted from 1. The servers take turns at being first. */
+export function listCommands(name: MeasurementName, repetition: number): readonly string[] {
+  const { commands }: Measurement = measurements[name];
+  return commands.map((command) => {
+    // `failover` observes both servers at the same time.
+    const hasOrder = command.includes("--peer etcd") && !command.startsWith("failover");
+    return hasOrder && repetition % 2 === 0 ? `${command} --peer-first` : command;
+  });
+}
+
+export const isEtcd = ({ name }: { readonly name: string }): boolean => name.startsWith("etcd");
+
+/** Sorts the JSON lines of a run, because charts take the first server as the one under test. */
+export function moveEtcdLast(output: string): string {
+  const lines = output.match(/.+\n/g) ?? [];
+  const rank = (line: string): number => Number(isEtcd(JSON.parse(line)));
+  return lines.toSorted((a, b) => rank(a) - rank(b)).join("");
+}
+
 export const resultPath = (name: MeasurementName): string =>
   join(projectRoot, "bench/results", `${name}.jsonl`);

@@ -7,7 +7,7 @@ import { computeRatio, figures } from "../../../bench/pairs.ts";
 import { computeSpread } from "../../../bench/ratio.ts";
 import type { BenchResult } from "../../../bench/result.ts";
 import { groupsOf, table } from "../markdown.ts";
-import { gatewayFaults, type MeasurementName, resultPath } from "./measurements.ts";
+import { gatewayFaults, isEtcd, type MeasurementName, resultPath } from "./measurements.ts";
 
 type Runs = readonly BenchResult[];
 type Figure = (run: BenchResult) => number | undefined;
@@ -15,7 +15,6 @@ type Figure = (run: BenchResult) => number | undefined;
 /** Each function makes the cell of its column from the runs of one row. */
 type Columns = Readonly<Record<string, (runs: Runs) => string>>;
 
-const isEtcd = ({ name }: { readonly name: string }): boolean => name.startsWith("etcd");
 const isQuorlet = (run: { readonly name: string }): boolean => !isEtcd(run);
 
 const read = (name: MeasurementName): Runs => readResults(resultPath(name));
