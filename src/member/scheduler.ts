@@ -168,6 +168,20 @@ export class Scheduler {
     return result;
   }
 
+  /** Waits for that long, also if other turns come first. Meanwhile, the task is owed no time. */
+  *sleep(ms: number): Task {
+    const { clock, requestTurnIn } = this.#ports;
+    if (requestTurnIn === undefined) return yield;
+
+    const endMs = clock.nowMs() + ms;
+    yield () => {
+      const leftMs = endMs - clock.nowMs();
+      // Timers have a resolution of one millisecond, and each turn must request its own.
+      if (leftMs >= 1) requestTurnIn(leftMs);
+      return leftMs < 1;
+    };
+  }
+
   /** @returns false if there was no task. */
   turn(): boolean {
     if (this.#running.size === 0) return false;

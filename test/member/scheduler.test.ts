@@ -44,6 +44,22 @@ test("tasks share one budget equally", () => {
   assert.deepEqual(ends, [longStepMs / 2, longStepMs]);
 });
 
+test("a sleeping task takes no step in earlier turns, and each of them repeats its timer", () => {
+  const { world, scheduler } = setUp();
+  scheduler.job(() => scheduler.sleep(8)).start();
+
+  const timers = [0, 3, 7].map((nowMs) => {
+    world.nowMs = nowMs;
+    scheduler.turn();
+    return world.requested.at(-1);
+  });
+  assert.deepEqual(timers, [8, 5, 1]);
+
+  world.nowMs = 8;
+  scheduler.turn();
+  assert.equal(scheduler.hasTasks, false);
+});
+
 test("a turn is requested only for a task that can continue", () => {
   const { world, scheduler } = setUp();
   function* waits(): Task {

@@ -12,6 +12,11 @@ const stepRowsDefault = 256;
  * A scan pauses after each step, since all members scan at once, perhaps on the same processors.
  */
 const pauseMs = 2;
+/**
+ * Beside a light load, the steps are limited in time and the pauses are longer. Each interruption
+ * halves the pause, so that a scan eventually fits between two compactions.
+ */
+const lightLoadPauseMsMax = 8;
 /** Reading a store that takes more of the memory budget could evict the rows that clients use. */
 const memoryShareMax = 0.5;
 
@@ -38,6 +43,7 @@ export class StateScanner {
   startMs = Number.NEGATIVE_INFINITY;
   readonly #context: MemberContext;
   readonly #job: Job;
+  #lightLoadPauseMs = lightLoadPauseMsMax;
 
   constructor(context: MemberContext, onEnded: () => void) {
     this.#context = context;
@@ -65,6 +71,7 @@ export class StateScanner {
 
     const values = yield* this.#digestValues(store);
     this.scan = { ...this.scan, values };
+    if (values === NoDigest.interrupted) this.#lightLoadPauseMs /= 2;
     onEnded();
   }
 
@@ -84,10 +91,16 @@ export class StateScanner {
   }
 
   *#complete(store: Store, step: (rowsMax: number) => number | undefined): Task<number> {
+    const { scheduler, settings } = this.#context;
+    const { stepRows = stepRowsDefault } = settings.thresholds;
+
     while (this.#isReadable(store)) {
-      const digest = step(this.#context.settings.thresholds.stepRows ?? stepRowsDefault);
+      const { isShort } = scheduler;
+      const digest = isShort ? scheduler.untilResult(step) : step(stepRows);
       if (digest !== undefined) return digest;
-      yield pauseMs;
+
+      if (isShort) yield* scheduler.sleep(this.#lightLoadPauseMs);
+      else yield pauseMs;
     }
     return NoDigest.interrupted;
   }
