@@ -6,6 +6,7 @@ import { ClusterView } from "./cluster/clusterView.tsx";
 import { Connecting } from "./connecting.tsx";
 import { KeysView } from "./keys/keysView.tsx";
 import { discardEdit, unsavedEdit } from "./keys/unsavedEdit.ts";
+import { DetachedActions } from "./kit/detachedActions.tsx";
 import { Problem } from "./kit/parts.tsx";
 import { QuestionDialog } from "./kit/question.tsx";
 import { returnCount, route, useUnloadWarning } from "./kit/route.ts";
@@ -109,6 +110,7 @@ export function App() {
           <div class="banners">
             {isLive && <Banners session={session} />}
             <Problem text={session.sampleLoad.problem.value} />
+            <DetachedActions />
           </div>
         )}
       </main>

@@ -7,7 +7,10 @@ import type { Locator } from "playwright-core";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { leaseIdText } from "../../src/base/text/leaseIdText.ts";
 import { Cluster } from "../../src/cluster/cluster.ts";
+import { retryTransient } from "../support/turns.ts";
 import { launch, skip, Tab } from "./browser.ts";
+
+const warnsOnUnload = `!dispatchEvent(new Event("beforeunload", { cancelable: true }))`;
 
 test("the dashboard destroys nothing by accident", { skip }, async (t) => {
   await using cluster = await Cluster.start({ members: 1, ui: "write" });
@@ -340,5 +343,50 @@ test("the dashboard destroys nothing by accident", { skip }, async (t) => {
     await tab.field("Overwrite existing keys").check();
     await tab.button("Import 1 key").click();
     await tab.waitForText("Cannot import dump: all values are empty");
+  });
+
+  await t.test("a Save that outlasts its editor warns of a reload only until it ends", async () => {
+    await openKey("imported");
+    await tab.button("Edit").click();
+    await tab.button("Save").focus();
+    await page.evaluate(`document.activeElement.click(); location.hash = "#/leases"`);
+
+    await tab.card("Leases").waitFor();
+    await retryTransient(
+      async () => assert.equal(await page.evaluate(warnsOnUnload), false),
+      "the action has ended",
+    );
+  });
+
+  await t.test("an import that outlasts its card shows its progress and its error", async () => {
+    const lines = Array.from({ length: 600 }, (_, i) => `{"key":"bulk/${i}","value":"${i}"}`);
+    const file = { name: "bulk", mimeType: "text/plain", buffer: Buffer.from(lines.join("\n")) };
+
+    /** Runs in one script, so that the import cannot end first on a slow machine. */
+    async function importAndLeave(): Promise<{ readonly warnsOnUnload: boolean }> {
+      await page.goto(`${url}/leases`);
+      await tab.visit("Keys");
+      await tab.field("File to import").setInputFiles(file);
+      await tab.button("Import 600 keys").focus();
+      return await page.evaluate(`(async () => {
+        const button = document.activeElement;
+        button.click();
+        location.hash = "#/keys/imported";
+        while (button.isConnected) await new Promise((resolve) => setTimeout(resolve));
+        return { warnsOnUnload: ${warnsOnUnload} };
+      })()`);
+    }
+
+    await importAndLeave();
+    await tab.waitForText("Import: 600 written, 0 skipped.");
+    await tab.button("Dismiss").click();
+
+    cluster.faults.hangDisk("m1");
+    await cluster.faults.applied();
+    assert.deepEqual(await importAndLeave(), { warnsOnUnload: true });
+    await tab.waitForText("Import: 0 written, 0 skipped, 600 remaining.");
+    await tab.visit("Cluster");
+    await tab.waitForText(/600 remaining\. .*cannot import key/);
+    cluster.faults.heal();
   });
 });

@@ -9,6 +9,7 @@ import { Logs } from "../drawing/logs.tsx";
 import { Ring } from "../drawing/ring.tsx";
 import { collectLeaderTerms, positionAt } from "../drawing/story.ts";
 import { Timeline } from "../drawing/timeline.tsx";
+import { DetachedActions } from "../kit/detachedActions.tsx";
 import { Card, Empty, KeyLink, LiveList } from "../kit/parts.tsx";
 import { useKeptState } from "../kit/route.ts";
 import type { LiveScene } from "../live/history.ts";
@@ -112,6 +113,7 @@ export function ClusterView({ session }: ViewProps) {
         </Card>
         <div class="banners">
           <Banners session={session} />
+          <DetachedActions />
         </div>
       </div>
       <Events events={deriveClusterEvents(scenes)} timeText={clockText} onSeek={goTo} />

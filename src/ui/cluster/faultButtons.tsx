@@ -31,7 +31,7 @@ export function FaultButtons({
   member: { id: member, name, health },
   isPast,
 }: FaultProps) {
-  const action = useAction(member);
+  const action = useAction("Cluster", member);
   const [chosenPeer, choosePeer] = useState<Id>();
   const [preset, choosePreset] = useState<(typeof linkPresets)[number]>(linkPresets[0]);
 

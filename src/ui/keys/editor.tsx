@@ -1,11 +1,12 @@
 // Edits a value. If the key changes meanwhile, the draft stays, and the other change is shown.
 
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
-import { emptyBytes, equalBytes, utf8Text } from "../../base/bytes.ts";
+import { emptyBytes, equalBytes, toLatin1, utf8Text } from "../../base/bytes.ts";
 import type { Client } from "../../client/client.ts";
 import { Button, Choice, Form } from "../kit/inputs.tsx";
 import { Problem } from "../kit/parts.tsx";
 import { useAction } from "../kit/tasks.ts";
+import { shownKey } from "../text/byteText.ts";
 import { counted } from "../text/numbers.ts";
 import {
   createDraft,
@@ -40,7 +41,7 @@ export function Editor({ client, seen, onSaved, onClose }: EditorProps) {
   /** The version that a failed Save or Overwrite has replaced after all. */
   const ownBase = [initial, conflict].find((base) => base && isOwnChange(base, seen));
   const hasTakenEffect = ownBase !== undefined;
-  const action = useAction(hasTakenEffect && seen);
+  const action = useAction(shownKey(toLatin1(seen.key)), hasTakenEffect && seen);
 
   const area = useRef<HTMLTextAreaElement>(null);
   useLayoutEffect(() => {

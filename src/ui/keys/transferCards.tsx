@@ -11,12 +11,17 @@ import {
 } from "../../admin/import/validation.ts";
 import { errorMessage } from "../../base/builtins.ts";
 import { fromLatin1 } from "../../base/bytes.ts";
-import { exportLines, importPairs, leasedWarning } from "../../client/kv/transfer.ts";
+import {
+  exportLines,
+  type ImportCounts,
+  importPairs,
+  leasedWarning,
+} from "../../client/kv/transfer.ts";
 import { Button, Check, Field, FileButton, Form } from "../kit/inputs.tsx";
 import { Card, Problem } from "../kit/parts.tsx";
 import { ask } from "../kit/question.tsx";
 import { useUnloadWarning } from "../kit/route.ts";
-import { useAction, useLoaded } from "../kit/tasks.ts";
+import { type Report, useAction, useLoaded } from "../kit/tasks.ts";
 import type { Session } from "../live/session.ts";
 import { unescapeBytes } from "../text/byteText.ts";
 import { counted, numberText } from "../text/numbers.ts";
@@ -29,26 +34,24 @@ const downloadMsMax = 60_000;
 
 export function ExportCard({ session }: { readonly session: Session }) {
   const [prefix, setPrefix] = useState("");
-  const [notice, setNotice] = useState("");
-  const action = useAction(prefix);
+  const action = useAction("Export", prefix);
 
-  async function run(): Promise<void> {
-    setNotice("");
+  async function run(report: Report): Promise<void> {
     const lines: string[] = [];
     let chars = 0;
     for await (const { line } of exportLines(session.client, fromLatin1(unescapeBytes(prefix)))) {
       chars += line.length;
       if (chars > fileMiBMax << 20) throw new RangeError(tooLarge);
       lines.push(line);
-      if (lines.length % 10_000 === 0) setNotice(`Read ${counted(lines.length, "key")}…`);
+      if (lines.length % 10_000 === 0) report(`Read ${counted(lines.length, "key")}…`);
     }
 
     download(new File(lines, "keys.jsonl"));
-    setNotice(`Exported ${counted(lines.length, "key")}.`);
+    report(`Exported ${counted(lines.length, "key")}.`);
   }
 
   return (
-    <Card title="Export" aside={<span role="status">{notice}</span>}>
+    <Card title="Export" aside={<span role="status">{action.status}</span>}>
       <Form class="row" onSubmit={() => action.run(run)}>
         <Field label="Prefix" placeholder="All keys" value={prefix} onInput={setPrefix} />
         <Button isDisabled={action.isBusy}>Export</Button>
@@ -62,8 +65,7 @@ export function ImportCard({ session: { client } }: { readonly session: Session 
   const [file, setFile] = useState<File>();
   const [overwrites, setOverwrites] = useState(false);
   const [skipLeased, setSkipLeased] = useState(true);
-  const [notice, setNotice] = useState("");
-  const action = useAction(file);
+  const action = useAction("Import", file);
   useUnloadWarning(() => action.isBusy);
 
   const { value: summary, problem } = useLoaded(async () => file && summarize(file), [file]);
@@ -72,30 +74,26 @@ export function ImportCard({ session: { client } }: { readonly session: Session 
     skipLeased ? count - leased : count;
   const count = summary ? countImported(summary) : 0;
 
-  function choose(chosen: File): void {
-    setFile(chosen);
-    setNotice("");
-  }
-
-  async function run(): Promise<void> {
+  async function run(report: Report): Promise<void> {
     if (file === undefined) return;
-    setNotice("");
 
     // The file is read again, since it may have changed, and since the options affect the checks.
     const parsed = await readKeys(file, { overwrites, skipLeased, keepLeased: !skipLeased });
-    const text = `Import ${counted(countImported(parsed), "key")}? Existing keys with the same names lose their values and their leases.`;
+    const total = countImported(parsed);
+    const text = `Import ${counted(total, "key")}? Existing keys with the same names lose their values and their leases.`;
     if (overwrites && !(await ask({ text, verb: "overwrite" }))) return;
 
+    report(describeProgress({ written: 0, kept: 0 }, total));
     if (parsed.largest !== undefined) await checkAccepted(client, parsed.largest, { overwrites });
-    for await (const { written, kept } of importPairs(client, parsed.pairs, { overwrites })) {
-      setNotice(`${numberText(written)} written, ${numberText(kept)} skipped.`);
+    for await (const counts of importPairs(client, parsed.pairs, { overwrites })) {
+      report(describeProgress(counts, total));
     }
   }
 
   return (
-    <Card title="Import" aside={<span role="status">{notice}</span>}>
+    <Card title="Import" aside={<span role="status">{action.status}</span>}>
       <Form class="row" onSubmit={() => action.run(run)}>
-        <FileButton label="File to import" value={file} onInput={choose} />
+        <FileButton label="File to import" value={file} onInput={setFile} />
         <Check label="Overwrite existing keys" value={overwrites} onInput={setOverwrites} />
         {leased > 0 && (
           <Check label="Skip keys with a lease" value={skipLeased} onInput={setSkipLeased} />
@@ -113,6 +111,12 @@ export function ImportCard({ session: { client } }: { readonly session: Session 
       <Problem text={problem ?? action.problem} />
     </Card>
   );
+}
+
+function describeProgress({ written, kept }: ImportCounts, total: number): string {
+  const done = `${numberText(written)} written, ${numberText(kept)} skipped`;
+  const remaining = total - written - kept;
+  return remaining > 0 ? `${done}, ${numberText(remaining)} remaining.` : `${done}.`;
 }
 
 type Summary = Pick<CountedKeyFile, "count" | "leased" | "warnings">;

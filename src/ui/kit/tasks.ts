@@ -1,5 +1,5 @@
 // Hooks for asynchronous work: reads that follow their inputs, and actions that the user starts.
-import { signal } from "@preact/signals";
+import { type Signal, signal, useSignal } from "@preact/signals";
 import { useEffect, useLayoutEffect, useMemo, useState } from "preact/hooks";
 import { errorMessage, isError } from "../../base/builtins.ts";
 import { CallError } from "../../client/callError.ts";
@@ -58,46 +58,102 @@ export function useLoaded<T>(
     return () => running.abort();
   }, [subject, reloads]);
 
+  // An action that outlasts the component must not wait for an attempt that never comes.
+  const removal = useMemo(() => Promise.withResolvers<void>(), []);
+  useLayoutEffect(() => removal.resolve, []);
+
   function reload(): Promise<void> {
     setReloads((count) => count + 1);
-    return new Promise((resolve) => waiters.push(resolve));
+    return Promise.race([new Promise<void>((resolve) => waiters.push(resolve)), removal.promise]);
   }
 
   return { ...current, reload };
 }
 
+/** Shows the progress or the result of an action. */
+export type Report = (status: string) => void;
+type Act = (report: Report) => Promise<unknown>;
+
 export interface Action {
   readonly isBusy: boolean;
+  /** What the last action has reported. */
+  readonly status: string;
   /** Why the last action failed. */
   readonly problem: string | undefined;
   /** @param title names the action in its error, which may appear after the subject has changed. */
-  run(act: () => Promise<unknown>, title?: string): void;
+  run(act: Act, title?: string): void;
+}
+
+/** One execution of an action. */
+export interface Run {
+  readonly place: string;
+  readonly isRunning: Signal<boolean>;
+  readonly status: Signal<string>;
+  readonly failure: Signal<{ readonly text: string; readonly actions: number } | undefined>;
 }
 
 /** Counts the actions that the user has started anywhere on the page. */
 const startedActions = signal(0);
 
-/** @param subject what the actions concern. A change of it, or any later action, ends an error. */
-export function useAction(subject?: unknown): Action {
-  const [running, setRunning] = useState(0);
-  const [failure, setFailure] = useState<{ readonly text: string; readonly actions: number }>();
-  useLayoutEffect(() => setFailure(undefined), [subject]);
+/** The actions that were still running when their component was removed. */
+export const detachedRuns = signal<readonly Run[]>([]);
 
-  function onError(error: unknown, title: string | undefined): void {
-    const reason = describeFailedAction(error);
-    setFailure({ text: title ? `${title}: ${reason}` : reason, actions: startedActions.value });
+/**
+ * @param place names the component, for the reports of actions that outlast it.
+ * @param subject what the actions concern. A change of it, or any later action, ends an error.
+ */
+export function useAction(place: string, subject: unknown): Action {
+  const runs = useSignal<readonly Run[]>([]);
+  const listRunning = () => runs.peek().filter(({ isRunning }) => isRunning.peek());
+
+  useLayoutEffect(() => {
+    runs.value = listRunning();
+  }, [subject]);
+
+  function detach(): void {
+    const kept = detachedRuns.peek().filter((each) => each.isRunning.peek() || hasReport(each));
+    detachedRuns.value = [...kept, ...listRunning()];
   }
+  useLayoutEffect(() => detach, []);
 
-  function run(act: () => Promise<unknown>, title?: string): void {
+  function run(act: Act, title?: string): void {
     startedActions.value++;
-    setRunning((count) => count + 1);
-    act()
-      .catch((error) => onError(error, title))
-      .finally(() => setRunning((count) => count - 1));
+    runs.value = [...listRunning(), startRun(place, act, title)];
   }
 
-  const problem = failure?.actions === startedActions.value ? failure.text : undefined;
-  return { isBusy: running > 0, problem, run };
+  const failure = runs.value
+    .map((each) => each.failure.value)
+    .findLast((each) => each?.actions === startedActions.value);
+  return {
+    isBusy: runs.value.some(({ isRunning }) => isRunning.value),
+    status: runs.value.at(-1)?.status.value ?? "",
+    problem: failure?.text,
+    run,
+  };
+}
+
+export const hasReport = ({ status, failure }: Run): boolean =>
+  status.value !== "" || failure.value !== undefined;
+
+function startRun(place: string, act: Act, title: string | undefined): Run {
+  const run: Run = { place, isRunning: signal(true), status: signal(""), failure: signal() };
+
+  function report(status: string): void {
+    run.status.value = status;
+  }
+
+  function onError(error: unknown): void {
+    const reason = describeFailedAction(error);
+    const text = title ? `${title}: ${reason}` : reason;
+    run.failure.value = { text, actions: startedActions.value };
+  }
+
+  act(report)
+    .catch(onError)
+    .finally(() => {
+      run.isRunning.value = false;
+    });
+  return run;
 }
 
 /** Whether a failed write may have taken effect, or may still do so. */

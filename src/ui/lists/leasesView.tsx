@@ -47,7 +47,7 @@ export function LeasesView({ session, subject }: ViewProps) {
     [session, subject, from],
     (list) => refreshMs + (list?.pauseMs ?? 0),
   );
-  const action = useAction(subject || from);
+  const action = useAction("Leases", subject || from);
   const { writable } = session;
 
   function showKeys({ id }: LeaseEntry, limit: number): void {
