@@ -26,3 +26,10 @@ export type OnProgress = (done: number, total: number) => void;
 
 /** Discards everything. */
 export const silentLog: Log = { debug() {}, info() {}, warn() {}, error() {} };
+
+/** How a thread has spent its time since it started. */
+export interface ThreadTimes {
+  readonly runningMs: number;
+  /** The time in which it could have run, but had no processor. */
+  readonly waitingMs: number;
+}

@@ -62,7 +62,7 @@ export class Ticks {
 
   /** Counts one tick, and requests a turn if it leaves work. */
   tick(): void {
-    const { ports, turns, raft, voids, pump, store } = this.#components;
+    const { ports, turns, raft, voids, rounds, pump, store } = this.#components;
     const { leader, role } = raft;
     turns.tickCount++;
     turns.lastTickMs = ports.clock.nowMs();
@@ -74,6 +74,7 @@ export class Ticks {
 
     raft.tick();
     voids.tick();
+    rounds.spacing.tick();
     if (hasWrites || this.#isMonitorActive) this.#isMonitorActive = this.#tickMonitor();
     if (isFull || this.#activeOthers.length > 0) {
       this.#activeOthers = advance(isFull ? this.#otherTicks : this.#activeOthers);

@@ -24,7 +24,8 @@ function describeBody(message: Message): string {
   switch (message.kind) {
     case "append": {
       const { prevIndex, prevTerm, commit, entries } = message;
-      return `prev=${prevIndex}@${prevTerm} commit=${commit} ${describeEntries(entries)}`;
+      const mark = message.mayHold ? " mayHold" : "";
+      return `prev=${prevIndex}@${prevTerm} commit=${commit} ${describeEntries(entries)}${mark}`;
     }
     case "appendReply":
       return message.rejected

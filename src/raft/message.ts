@@ -16,6 +16,8 @@ export interface AppendMessage extends Envelope {
   readonly prevTerm: Term;
   readonly commit: LogIndex;
   readonly entries: readonly Entry[];
+  /** No commit waits for the peer, which may therefore write and reply later (heldEntries.ts). */
+  readonly mayHold?: true;
 }
 
 /** Reply to an append, sent only when the entries are durable. */

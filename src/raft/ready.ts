@@ -27,8 +27,8 @@ export interface PersistMark {
  *    entries replace everything at or after the first one's index;
  * 3. when that write and all before it are durable, call `node.persisted(persist)` and only then
  *    send `messagesAfterPersist`; a Ready without a write still waits for the earlier ones;
- * 4. apply `committed` and call `node.applied(index)`; with a slow disk they may not be durable
- *    here yet, and the state machine must not be saved beyond `node.durableIndex`;
+ * 4. apply `committed` and call `node.applied(index)`; with a slow disk or held entries they may
+ *    not be in the log yet, and the state machine must not be saved beyond `node.durableIndex`;
  * 5. call `node.advance()` once 2 was handed over; the next Ready may come before 3 is done.
  */
 export interface Ready {

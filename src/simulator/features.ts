@@ -246,6 +246,7 @@ export function buildThresholds(features: Features): Thresholds {
     downloadPages: 2,
     ...(features.diskKib > 0 && { diskScale }),
     deferMs: features.timers,
+    spacing: { msMax: features.timers / 2, commandsMin: 1 },
     readBounds: {
       singleStepKeysMax: Math.max(1, features.singleStepKeys),
       singleStepBytesMax: 1_000,

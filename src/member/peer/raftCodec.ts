@@ -14,6 +14,8 @@
 //   timeoutNow
 //   snapshot        index, term, voters, outgoing, learners; the ids are u64 in the payload
 //
+// An append with `mayHold` is followed by `holdMark`.
+//
 // A snapshot message is never accepted from a peer. The receiver creates it after the last chunk.
 import { LogIndex, MemberId, Term } from "../../base/brand.ts";
 import { asBuffer, totalBytes } from "../../base/bytes.ts";
@@ -45,8 +47,14 @@ export const Kind = {
   snapshot: 11,
 } as const;
 
+/**
+ * The counters of a heartbeatReply of term 0, which no member sends. Raft drops such a message, so
+ * a member that does not know the mark accepts the frame, and writes the entries at once.
+ */
+const holdMark: readonly number[] = [Kind.heartbeatReply, 0, 0];
+
 /** The maximum number of counters for one message without its entries, and for one entry. */
-export const messageCountersMax = 7;
+export const messageCountersMax = 7 + holdMark.length;
 export const entryCountersMax = 4;
 const idBytes = 8;
 
@@ -65,6 +73,7 @@ export function writeMessage(parts: FrameParts, message: Message): number {
     case "append":
       counters.push(message.prevIndex, message.prevTerm, message.commit);
       writeEntries(parts, message.entries);
+      if (message.mayHold) counters.push(...holdMark);
       return message.entries.length;
     case "appendReply":
       counters.push(Number(message.rejected), message.index, message.hintIndex, message.hintTerm);
@@ -205,7 +214,19 @@ function readAppend(reader: FrameReader, term: Term): AppendMessage {
   const prevTerm = Term(readCounter(reader));
   const commit = LogIndex(readCounter(reader));
   const entries = readEntries(reader, prevIndex);
-  return { kind: "append", from, to, term, prevIndex, prevTerm, commit, entries };
+  if (!readHoldMark(reader)) {
+    return { kind: "append", from, to, term, prevIndex, prevTerm, commit, entries };
+  }
+  return { kind: "append", from, to, term, prevIndex, prevTerm, commit, entries, mayHold: true };
+}
+
+function readHoldMark(reader: FrameReader): boolean {
+  const { counters, nextCounter } = reader;
+  if (nextCounter + holdMark.length > counters.length) return false;
+  if (!holdMark.every((counter, i) => counters[nextCounter + i] === counter)) return false;
+
+  reader.nextCounter += holdMark.length;
+  return true;
 }
 
 function readEntries(reader: FrameReader, prevIndex: LogIndex): readonly Entry[] {

@@ -24,10 +24,13 @@ export class DiskSpace {
     return this.#parts.raftLog.isOutOfSpace || this.#parts.store.writer.isOutOfSpace;
   }
 
-  /** Whether there is still space for these entries from another member. */
-  accepts(datas: readonly Uint8Array[]): boolean {
+  /**
+   * Whether there is still space for these entries from another member.
+   * @param heldBytes the size of the earlier entries that the log has not been given yet.
+   */
+  accepts(datas: readonly Uint8Array[], heldBytes = 0): boolean {
     if (!this.isFull || datas.length === 0) return true;
-    return this.#parts.raftLog.hasSpace(totalBytes(datas));
+    return this.#parts.raftLog.hasSpace(heldBytes + totalBytes(datas));
   }
 
   /** @returns the new condition of the disk, if it has changed. */

@@ -191,6 +191,13 @@ export class Pending {
     return this.#open !== undefined || this.hasClosed;
   }
 
+  /** The number of commands that are not proposed yet. */
+  get openCommands(): number {
+    let count = this.#open?.completions.length ?? 0;
+    for (const { completions } of this.#closed) count += completions.length;
+    return count;
+  }
+
   /** Whether a batch that is not proposed yet would gain nothing by waiting. */
   get hasClosed(): boolean {
     return this.#closed.length > 0;

@@ -2,12 +2,15 @@
 // has several batches in progress, it holds new ones back, so that a busy cluster needs a sync and
 // a frame per round instead of per batch. This saves nothing while all wait for a distant peer, so
 // rounds overlap after a short time, the sooner the more data is waiting
-// (src/docs/internals/consensus.md).
+// (src/docs/internals/consensus.md). While processors are short, a leader also spaces its rounds
+// (spacing.ts).
 import { totalBytes } from "../../base/bytes.ts";
 import type { Clock } from "../../base/ports.ts";
 import type { Message } from "../../raft/message.ts";
 import type { RaftNode } from "../../raft/node.ts";
+import { commandCountOf } from "../../state/apply/command.ts";
 import type { Pending } from "./pending.ts";
+import type { Spacing } from "./spacing.ts";
 import { WriteSeries } from "./writeSeries.ts";
 
 /** A follower holds commands once this many batches are in progress. An idle one never waits. */
@@ -26,21 +29,30 @@ type Forward = Extract<Message, { readonly kind: "forward" }>;
 export interface RoundsParts {
   readonly raft: Pick<
     RaftNode,
-    "role" | "isCommitting" | "uncommittedBytes" | "step" | "setDeferring" | "releaseDeferred"
+    | "role"
+    | "isCommitting"
+    | "uncommittedBytes"
+    | "step"
+    | "setDeferring"
+    | "releaseDeferred"
+    | "allowHolding"
+    | "peerCount"
   >;
   readonly pending: Pending;
+  readonly spacing: Spacing;
   readonly clock: Clock;
   /** See `deferMsMax`. */
   readonly deferMs: number;
   /**
    * Requests a turn after a delay. Without it, the next event or tick causes the turn, and nothing
-   * is deferred.
+   * is deferred or spaced.
    */
   readonly wakeIn: ((ms: number) => void) | undefined;
 }
 
 export class Rounds {
   readonly series: WriteSeries;
+  readonly spacing: Spacing;
   /** The size of `#forwards`. */
   forwardedBytes = 0;
   /** The batches of followers that wait for the next round. */
@@ -50,6 +62,7 @@ export class Rounds {
 
   constructor(parts: RoundsParts) {
     this.#parts = parts;
+    this.spacing = parts.spacing;
     this.series = new WriteSeries(parts.raft, parts.wakeIn === undefined ? 0 : parts.deferMs);
   }
 
@@ -74,12 +87,16 @@ export class Rounds {
     if (series.isDeferring) series.expire(nowMs);
     if (!isWaiting || sinceMs < this.#holdMs) return;
 
+    if (this.#maySpace) {
+      this.spacing.onRound(this.#countCommands(), pending.openBytes + this.forwardedBytes);
+    }
+
     const forwards = this.#forwards;
     if (forwards.length > 0) this.#forwards = [];
     this.forwardedBytes = 0;
     this.#beganMs = nowMs;
 
-    const isBroadcast = series.onRound(nowMs, sinceMs);
+    const isBroadcast = series.onRound(nowMs, sinceMs, this.spacing.areProcessorsShort);
     for (const message of forwards) raft.step(message);
     pending.proposeTurn();
     if (isBroadcast) raft.releaseDeferred();
@@ -104,8 +121,28 @@ export class Rounds {
     return this.#parts.clock.nowMs() - this.#beganMs;
   }
 
+  /** The number of commands that wait for a round. */
+  #countCommands(): number {
+    let count = this.#parts.pending.openCommands;
+    for (const { datas } of this.#forwards) {
+      for (const data of datas) count += commandCountOf(data);
+    }
+    return count;
+  }
+
+  /** Only a leader has peers. The rounds of a single member wake no others. */
+  get #maySpace(): boolean {
+    const { raft, wakeIn } = this.#parts;
+    return raft.peerCount > 0 && wakeIn !== undefined;
+  }
+
   /** The time from the start of the last round until the next may start. */
   get #holdMs(): number {
+    return Math.max(this.#overlapMs, this.#maySpace ? this.spacing.ms : 0);
+  }
+
+  /** The time after which the next round may overlap those in progress. */
+  get #overlapMs(): number {
     const { raft, pending } = this.#parts;
     const isBusy = pending.inFlightCount >= batchesInFlightMax && !pending.hasClosed;
     if (!raft.isCommitting && (!isBusy || this.#forwards.length > 0)) return 0;

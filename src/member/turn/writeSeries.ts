@@ -9,6 +9,11 @@ import type { RaftNode } from "../../raft/node.ts";
 
 /** The longest time that a commit waits for the chosen quorum before the other voters are used. */
 export const deferMsMax = 5;
+/**
+ * The factor for `deferMsMax` while processors are short (spacing.ts). A commit is then late
+ * because threads wait for each other, and the work of further voters would only add to that.
+ */
+const shortProcessorsFactor = 3;
 /** Rounds are steady if their gaps are below this multiple of `deferMsMax`. */
 export const steadyGapFactor = 3;
 /** Steady rounds become a series only after this many, so a short script meets no deferral. */
@@ -17,8 +22,16 @@ export const steadyRoundsMin = 64;
 const pauseWeight = 8;
 /** After a late commit, this many steady rounds go to all voters, since their speed may vary. */
 export const broadcastRoundsMax = 4;
+/**
+ * Followers hold entries only while fewer than one in this many rounds is late. With slower disks
+ * or links, a commit gains more from the fastest voters than the members gain from fewer syncs.
+ */
+export const roundsPerLateCommitMin = 8;
 
-type Raft = Pick<RaftNode, "role" | "isCommitting" | "setDeferring" | "releaseDeferred">;
+type Raft = Pick<
+  RaftNode,
+  "role" | "isCommitting" | "setDeferring" | "releaseDeferred" | "allowHolding"
+>;
 
 export class WriteSeries {
   /** When the commit counts as late; infinite while no voter lacks uncommitted entries. */
@@ -26,6 +39,8 @@ export class WriteSeries {
   #roundDueMs = 0;
   #steadyRounds = 0;
   #broadcastRoundsLeft = 0;
+  /** Each late commit adds `roundsPerLateCommitMin`, and each round subtracts one. */
+  #lateness = 0;
   isDeferring = false;
   readonly #raft: Raft;
   readonly #deferMs: number;
@@ -45,9 +60,9 @@ export class WriteSeries {
    * Called before a round is proposed, `gapMs` after the previous one.
    * @returns whether its entries must be released to all voters.
    */
-  onRound(nowMs: number, gapMs: number): boolean {
+  onRound(nowMs: number, gapMs: number, areProcessorsShort: boolean): boolean {
     const raft = this.#raft;
-    const deferMs = this.#deferMs;
+    const deferMs = this.#deferMs * (areProcessorsShort ? shortProcessorsFactor : 1);
     if (deferMs === 0) return false;
 
     const steadyGapMs = steadyGapFactor * deferMs;
@@ -60,6 +75,9 @@ export class WriteSeries {
     if (!this.isDeferring && raft.role === "leader" && (isBurst || this.isSteady)) {
       this.#setDeferring(true);
     }
+
+    this.#lateness = Math.max(0, this.#lateness - 1);
+    raft.allowHolding(this.#lateness < roundsPerLateCommitMin);
 
     if (this.#broadcastRoundsLeft > 0 && !isBurst) {
       this.#broadcastRoundsLeft--;
@@ -80,6 +98,8 @@ export class WriteSeries {
     if (nowMs >= this.#commitDueMs && this.#raft.isCommitting) {
       this.#commitDueMs = Number.POSITIVE_INFINITY;
       this.#broadcastRoundsLeft = broadcastRoundsMax;
+      this.#lateness =
+        Math.min(this.#lateness, 2 * roundsPerLateCommitMin) + roundsPerLateCommitMin;
       this.#raft.releaseDeferred();
     }
     if (nowMs >= this.#roundDueMs) this.#setDeferring(false);

@@ -81,11 +81,11 @@ export class Probe implements MemberObserver {
 
 export function buildRaftView(member: Member): RaftView {
   const { role, isLearner, term, commit, applied } = member.service.status();
-  const { raftLog } = member.internals;
-  const last = raftLog.lastIndex();
-  const first = Math.max(raftLog.firstIndex(), last - tailEntriesMax + 1);
+  const log = member.internals.logView;
+  const { last } = log;
+  const first = Math.max(log.first, last - tailEntriesMax + 1);
 
   const tail: number[] = [];
-  for (let index = first; index <= last; index++) tail.push(raftLog.term(LogIndex(index)) ?? 0);
+  for (let index = first; index <= last; index++) tail.push(log.term(LogIndex(index)) ?? 0);
   return { role: isLearner ? "learner" : role, term, last, commit, applied, tail };
 }

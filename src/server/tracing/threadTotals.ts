@@ -1,10 +1,20 @@
 // How the calling thread has spent its time, from Node and from Linux's /proc.
 
+import type { ThreadTimes } from "../../base/ports.ts";
 import { readSystemFile } from "../../base/system.ts";
 import type { ThreadTotals } from "../../protocol/stages.ts";
 
+/** @returns undefined if the system does not report them. */
+export function readThreadTimes(
+  read: (path: string) => string = readSystemFile,
+): ThreadTimes | undefined {
+  const [runningNs, waitingNs] = parseNumbers(read("/proc/thread-self/schedstat"));
+  if (runningNs === undefined || waitingNs === undefined) return undefined;
+  return { runningMs: runningNs / 1e6, waitingMs: waitingNs / 1e6 };
+}
+
 export function threadTotals(read: (path: string) => string = readSystemFile): ThreadTotals {
-  const [cpuNs, runQueueNs] = parseNumbers(read("/proc/thread-self/schedstat"));
+  const times = readThreadTimes(read);
   // The name in parentheses may contain spaces. Major faults are field 12.
   const stat = read("/proc/thread-self/stat");
   const majorFaults = parseNumbers(stat.slice(stat.lastIndexOf(")") + 1))[9];
@@ -12,8 +22,7 @@ export function threadTotals(read: (path: string) => string = readSystemFile): T
 
   return {
     activeMs: performance.eventLoopUtilization().active,
-    ...(cpuNs !== undefined && { cpuMs: cpuNs / 1e6 }),
-    ...(runQueueNs !== undefined && { runQueueMs: runQueueNs / 1e6 }),
+    ...(times && { cpuMs: times.runningMs, runQueueMs: times.waitingMs }),
     ...(majorFaults !== undefined && { majorFaults }),
     ...(diskReadBytes !== undefined && { diskReadBytes: Number(diskReadBytes) }),
     ...readThrottling(read),

@@ -156,6 +156,8 @@ export class Faults {
     const member = anyOf(this.#world, this.#members);
     if (trace.on) trace.line(`fault ${kind} (m${member.id})`);
     sites.count(kind);
+    const isHolding = this.#members.some((each) => each.member?.internals.isHoldingEntries);
+    if (isHolding) sites.count(`held.${kind}`);
     this.#injectors[kind](member);
   }
 

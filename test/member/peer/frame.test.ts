@@ -39,6 +39,7 @@ const envelope = { from: fc.constant(from), to: fc.constant(to), term };
 const bool = fc.boolean();
 const anyMessage: fc.Arbitrary<Message> = fc.oneof(
   append,
+  append.map((message) => ({ ...message, mayHold: true as const })),
   fc.record({
     kind: fc.constant("appendReply" as const),
     ...envelope,
@@ -53,7 +54,12 @@ const anyMessage: fc.Arbitrary<Message> = fc.oneof(
     commit: index,
     readId: counter,
   }),
-  fc.record({ kind: fc.constant("heartbeatReply" as const), ...envelope, readId: counter }),
+  fc.record({
+    kind: fc.constant("heartbeatReply" as const),
+    ...envelope,
+    term: term.filter((value) => value > 0),
+    readId: counter,
+  }),
   fc.record({
     kind: fc.constant("vote" as const),
     ...envelope,
@@ -173,6 +179,14 @@ test("a header with a value of any other msgpack type is rejected before it is d
 
   assert.equal(decodeFrame({ from, to, bytes: rawFrame(timeoutNowHeader(1)) }).kind, "messages");
   assert.equal(unpack.mock.callCount(), 1, "msgpackr decodes a valid header");
+});
+
+test("earlier releases read the mark of `mayHold` as a reply of term 0, which they drop", () => {
+  const head = { from, to, term: Term(2), prevIndex: LogIndex(5), prevTerm: Term(2) };
+  const unmarked: Message = { kind: "append", ...head, commit: LogIndex(5), entries: [] };
+  const reply: Message = { kind: "heartbeatReply", from, to, term: Term(0), readId: 0 };
+  const marked = frameOf([{ ...unmarked, mayHold: true }]);
+  assert.deepEqual(plain(marked), plain(frameOf([unmarked, reply])));
 });
 
 test("the bytes of a header are those of earlier releases", () => {

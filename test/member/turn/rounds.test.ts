@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { MemberId, Term } from "../../../src/base/brand.ts";
 import { Pending } from "../../../src/member/turn/pending.ts";
 import { holdMsMax, holdMsMin, Rounds } from "../../../src/member/turn/rounds.ts";
+import { defaultSpacingBounds, Spacing } from "../../../src/member/turn/spacing.ts";
 import { CommandKind } from "../../../src/state/apply/command.ts";
 
 const self = MemberId(1n);
@@ -18,6 +19,8 @@ function setUp() {
     step: () => void forwarded++,
     setDeferring: () => {},
     releaseDeferred: () => {},
+    allowHolding: () => {},
+    peerCount: 0,
   };
   let forwarded = 0;
   let nowMs = 0;
@@ -36,11 +39,13 @@ function setUp() {
       return true;
     },
   });
+  const clock = { nowMs: () => nowMs };
   const rounds = new Rounds({
     raft,
     pending,
     deferMs: 0,
-    clock: { nowMs: () => nowMs },
+    spacing: new Spacing({ clock, bounds: defaultSpacingBounds, threadTimes: undefined }),
+    clock,
     wakeIn: (ms) => void wakes.push(ms),
   });
 

@@ -335,3 +335,12 @@ export const crashesDuringSnapshot: Focus = {
   load: { ...plain.load, clients: 5, thinkUsMax: 200_000 },
   faults: faultsEvery(700_000, { crashAtSite: 1 }),
 };
+
+/** Series of writes at all members, so that a follower holds entries when a fault occurs. */
+export const heldEntries: Focus = {
+  ...plain,
+  faultsUs: 8_000_000,
+  load: { ...plain.load, clients: 5, thinkUsMax: 50_000 },
+  faults: faultsEvery(700_000, { crash: 2, crashLeader: 1, crashAll: 1, transfer: 2 }),
+  features: { timers: 60 },
+};

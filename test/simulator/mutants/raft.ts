@@ -1,6 +1,7 @@
 // Bugs of consensus: elections, replication, commits, reads.
 import {
   divergentLogs,
+  heldEntries,
   idleAfterHealing,
   leasedReads,
   leasedReadsWithPauses,
@@ -161,6 +162,30 @@ const replication: readonly Mutant[] = [
     file: "src/member/store/storeWriter.ts",
     find: "held.index > this.#log.durableIndex",
     replace: "false",
+  },
+  {
+    name: "held entries are acknowledged without a write",
+    trap: "own",
+    file: "src/raft/node.ts",
+    find: "isWriteDue || core.outbox.afterPersist.length > 0",
+    replace: "isWriteDue",
+    focus: heldEntries,
+  },
+  {
+    name: "the store is written while its entries are held",
+    trap: "own",
+    file: "src/raft/node.ts",
+    find: "return this.#core.durability.index;",
+    replace: "return this.#core.held?.index ?? this.#core.durability.index;",
+    focus: heldEntries,
+  },
+  {
+    name: "held entries are applied before they are committed",
+    trap: "own",
+    file: "src/raft/heldEntries.ts",
+    find: "  return true;",
+    replace: "  core.log.commitTo(last);\n  return true;",
+    focus: heldEntries,
   },
   {
     name: "truncated entries still count as durable",
