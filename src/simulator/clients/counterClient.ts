@@ -9,6 +9,7 @@ import {
   type EtcdError,
   errNoSpace,
   errTooManyLeases,
+  errUserEmpty,
   isOutcomeUnknown,
 } from "../../base/errors.ts";
 import { features } from "../../base/features.ts";
@@ -109,7 +110,10 @@ export class CounterClient {
   #onError(increment: Increment, error: EtcdError): void {
     if (isOutcomeUnknown(error)) return;
 
-    check(isExpected(error), name, () => `an increment is rejected: ${error.message}`);
+    // An increment can be proposed before authentication is enabled, and be applied afterwards.
+    const isUnauthenticated = error === errUserEmpty && this.#world.config.features.userClients > 0;
+    const describe = (): string => `an increment is rejected: ${error.message}`;
+    check(isUnauthenticated || isExpected(error), name, describe);
     this.#checker.onFailed(increment);
   }
 }
