@@ -257,6 +257,7 @@ export function buildThresholds(features: Features): Thresholds {
       writeWindow: { costMin: 1_500, costMax: features.smallWriteWindow === 3 ? 1 << 20 : 8_000 },
     }),
     ...(stepRows > 0 && { stepRows, trickleBatches: stepRows / 4, applyLead: smallLead }),
+    ...(stepRows > 0 && { replayBytesMax: 64 * stepRows }),
     ...(changedKeys > 0 && { changedKeysMax: changedKeys }),
     ...(chunkKeys > 0 && { keysPerIndexChunk: chunkKeys, unsortedKeysMax: chunkKeys }),
     watch: {

@@ -6,7 +6,7 @@
 // requests whose batches the snapshot covers time out, because their results are unknown.
 //
 // The steps of a transfer, in order:
-// - A peer needs an entry that store/logCompaction.ts has discarded, so the leader pins the store.
+// - A peer cannot catch up from the log, or is new (store/logCompaction.ts), so the store is pinned.
 // - snapshotSender.ts sends the rows in chunks, and resumes after a lost connection.
 // - snapshotReceiver.ts writes them to a second store, indexes them, and makes that store durable.
 // - raft/follower.ts restarts the log after the snapshot, unless the commit index has reached it.

@@ -35,7 +35,11 @@ class Fixture {
 
   /** An incarnation of the member, whose store holds what was applied up to there. */
   start(applied: number): LogCompaction {
-    const raft = { membershipAt: () => membership, peers: () => this.peers };
+    const raft = {
+      membershipAt: () => membership,
+      peers: () => this.peers,
+      preferSnapshots: () => {},
+    };
     const parts = { raft, log: this.log, bounds, idleTicksMax: 5, applied: LogIndex(applied) };
     this.compaction = new LogCompaction(parts);
     return this.compaction;
