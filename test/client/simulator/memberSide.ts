@@ -186,6 +186,10 @@ export class MemberSide implements Receiver {
     return isOpen && acceptsConnections && condition !== "frozen";
   }
 
+  get isVanished(): boolean {
+    return this.#isVanished;
+  }
+
   reset(): void {
     this.#socket.resetAndDestroy();
   }
