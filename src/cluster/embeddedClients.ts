@@ -9,12 +9,12 @@ import { embeddedTransport } from "./embeddedPort.ts";
 import type { Supervisor } from "./supervisor.ts";
 
 export class EmbeddedClients {
-  /** The cluster's own array, which it updates when the membership changes. */
-  readonly #supervisors: readonly Supervisor[];
+  readonly #listMembers: () => readonly Supervisor[];
   readonly #kinds = new Map<BatchChannel, ClientKind>();
 
-  constructor(supervisors: readonly Supervisor[]) {
-    this.#supervisors = supervisors;
+  /** @param listMembers until a client knows the leader, it sends its calls to the first one. */
+  constructor(listMembers: () => readonly Supervisor[]) {
+    this.#listMembers = listMembers;
   }
 
   get channels(): Iterable<BatchChannel> {
@@ -24,7 +24,7 @@ export class EmbeddedClients {
   connect(kind: ClientKind, options: ClientOptions = {}): BatchChannel {
     const client = new BatchChannel({ ...options, onClose: () => this.#kinds.delete(client) });
     this.#kinds.set(client, kind);
-    for (const supervisor of this.#supervisors) {
+    for (const supervisor of this.#listMembers()) {
       const isUp = supervisor.state !== "down" && supervisor.state !== "failed";
       if (isUp) this.#join(client, kind, supervisor);
     }

@@ -130,15 +130,28 @@ test("a member that the cluster lists without a thread starts, and is kept acros
   assert.equal(namesOf(again), "m1 m2");
 });
 
-test("while the first member is cut off, an addition is refused, and its removal works", async () => {
-  await using cluster = await Cluster.start();
+test("while the first member is cut off, new clients write, and it can be replaced", async () => {
+  await using cluster = await Cluster.start({ timing });
   const { maintenance } = cluster.client();
   await retryTransient(() => maintenance.moveLeader(cluster.member("m1").id), "m1 leads");
   cluster.faults.partition("m1", "m2");
   cluster.faults.partition("m1", "m3");
-  await cluster.faults.applied();
+  await cluster.leader({ except: "m1" });
 
+  await cluster.client().put("first call", "");
   await assert.rejects(cluster.addMember(), { message: /unhealthy cluster/, maybeApplied: false });
   await cluster.removeMember(cluster.member("m1").id);
-  assert.equal(namesOf(cluster), "m2 m3");
+  await cluster.addMember();
+  assert.equal(namesOf(cluster), "m2 m3 m4", "the refused addition has used no name");
+});
+
+test("the first write of a new client avoids a paused member", async () => {
+  await using cluster = await Cluster.start({ timing });
+  const { maintenance } = cluster.client();
+  await retryTransient(() => maintenance.moveLeader(cluster.member("m2").id), "m2 leads");
+  cluster.faults.pause("m1", 60_000);
+  await cluster.faults.applied();
+
+  await cluster.client().put("first call", "");
+  assert.equal((await cluster.client().get("first call"))?.version, 1);
 });
