@@ -188,7 +188,13 @@ describe("the dashboard shows a live cluster", { skip }, () => {
   });
 
   test("through the gateway, all members are replaced, beginning with an isolated one", async () => {
-    await using started = await startWithGateway({ timing: stableTiming });
+    const stopped = new Set<string>();
+    await using started = await startWithGateway({
+      timing: stableTiming,
+      onMember: ({ name, kind }) => {
+        if (kind === "removed") stopped.add(name);
+      },
+    });
     const { cluster, printed } = started;
     const { maintenance } = cluster.client();
     await retryTransient(() => maintenance.moveLeader(cluster.member("m1").id), "m1 leads");
@@ -201,6 +207,8 @@ describe("the dashboard shows a live cluster", { skip }, () => {
       await tab.button("Remove").click();
       await tab.confirm();
       await tab.waitForText(`${name} was removed`, "Events");
+      // Until it has stopped, the page might send the next action to it.
+      await turnsUntil(() => stopped.has(name), `${name} has stopped`);
     }
 
     async function addAndRemove(name: string): Promise<void> {

@@ -209,6 +209,16 @@ test("a leader loses its role when it goes down, and not again when it restarts"
   );
 });
 
+test("a leader's loss of its role is reported if its peers notice the crash first", () => {
+  const leader = { id: "1", name: "m1", health: "up", raft: { ...raft, role: "leader" } } as const;
+  const indirect = { ...leader, raft: undefined, indirect: { leaderInTerm: undefined } };
+  const states = [leader, indirect, { ...leader, health: "down" }] as const;
+
+  const events = deriveClusterEvents(states.map((state, at) => sceneOf(at, state)));
+
+  assert.equal(events.filter(({ text }) => text === "m1 is no longer the leader").length, 1);
+});
+
 test("an alarm's text lists its members once, and has a remedy if it names no present one", () => {
   const members = seenByFollower("direct");
 

@@ -7,6 +7,7 @@ import { type Doubles, override } from "../../src/simulator/doubles.ts";
 import { Recorder, recordSeed } from "../../src/simulator/recorder.ts";
 import { runSeed } from "../../src/simulator/runSeed.ts";
 import { recordTour } from "../../src/simulator/tour.ts";
+import { deriveClusterEvents } from "../../src/ui/drawing/clusterEvents.ts";
 import { launch, skip, Tab } from "./browser.ts";
 
 /** QUORLET_PAGE_SEEDS=50 compares more of them. */
@@ -65,6 +66,21 @@ test("each chapter of the tour shows the events that it describes", () => {
   const [, , split = [], healed = []] = chapters.map(({ last }) => steps[last]?.members);
   assert.equal(split.filter(({ raft }) => raft && raft.last > raft.commit).length, 1);
   assert.equal(new Set(healed.map(({ raft }) => `${raft?.tail} ${raft?.commit}`)).size, 1);
+});
+
+test("the tour reports that the leader has lost its role when it crashes, and only then", () => {
+  const events = deriveClusterEvents(recordTour().steps);
+  const crash = events.find(({ text }) => text.endsWith(" is down")) ?? assert.fail();
+  const lossText = crash.text.replace("is down", "is no longer the leader");
+  const restart = events.find(({ text }) => text === crash.text.replace("is down", "recovered"));
+
+  const losses = events.filter(
+    ({ text, position }) => text === lossText && position <= (restart ?? assert.fail()).position,
+  );
+  assert.deepEqual(
+    losses.map(({ position }) => position),
+    [crash.position],
+  );
 });
 
 test("the simulator runs in the browser", { skip }, async (t) => {

@@ -169,7 +169,9 @@ function memberEvents(
 
   // A leader that is paused or unreachable keeps its role until it learns of a successor.
   const wasDown = lastState === "down";
-  if (health === "down" && !wasDown && leaderTermOf(before) !== undefined) {
+  // Its peers may have reported the loss first, whereas its own last report still has the role.
+  const wasLeader = (leaderTermOf(before) ?? leaderTermOf(member)) !== undefined;
+  if (health === "down" && !wasDown && wasLeader) {
     added.push({ ...lostLeadership, ...time });
   }
 
