@@ -4,8 +4,8 @@ import { test } from "node:test";
 import { MemberId } from "../../../src/base/brand.ts";
 import { frameKind } from "../../../src/member/peer/messageFrame.ts";
 import { LocalCluster } from "../../support/localCluster.ts";
-import { addVoter, change } from "../membership/changeSupport.ts";
-import { assertEqualStates, put } from "../support.ts";
+import { addLearner, addVoter, change } from "../membership/changeSupport.ts";
+import { assertEqualStates, kindOf, put } from "../support.ts";
 
 const mebibyte = 1 << 20;
 
@@ -37,9 +37,9 @@ function catchUp(cluster: LocalCluster): boolean {
   return hasOffer;
 }
 
-function addMember(cluster: LocalCluster): void {
+function addMember(cluster: LocalCluster, request: typeof addVoter = addVoter): void {
   const id = cluster.ids.length + 1;
-  change(cluster.leader(), addVoter(id));
+  change(cluster.leader(), request(id));
   cluster.settle();
   cluster.join(MemberId(BigInt(id)));
 }
@@ -57,6 +57,48 @@ for (const members of [1, 3]) {
     assert.equal(catchUp(cluster), true);
   });
 }
+
+test("a new learner receives a snapshot instead of a long log", () => {
+  const cluster = newCluster({ members: 3, mebibytes: 5 });
+  addMember(cluster, addLearner);
+  assert.equal(catchUp(cluster), true);
+});
+
+test("an initial member that starts late completes the quorum after its snapshot", () => {
+  const cluster = new LocalCluster(3);
+  const late = MemberId(3n);
+  cluster.crash(late);
+  cluster.tick(30);
+  putMebibytes(cluster, 5);
+
+  const leader = cluster.leader();
+  const other = cluster.ids.find((id) => id !== leader.id && id !== late) ?? assert.fail();
+  cluster.crash(other);
+  const result = put(leader, "key", "value");
+  cluster.settle();
+
+  cluster.start(late);
+  cluster.tick(10);
+  assert.equal(kindOf(result), "put");
+  assert.ok(cluster.logOf(late).firstIndex() > 1);
+});
+
+test("the next leader sends a snapshot to a new member whose transfer was interrupted", () => {
+  const cluster = newCluster({ members: 3, mebibytes: 5 });
+  const { id } = cluster.leader();
+  cluster.isLost = ({ bytes }) => frameKind(bytes) === "snapshotEnd";
+  addMember(cluster, addLearner);
+  cluster.tick(5);
+  assert.equal(cluster.logOf(MemberId(4n)).lastIndex(), 0);
+
+  cluster.crash(id);
+  cluster.tick(30);
+  assert.notEqual(cluster.leader().id, id);
+
+  cluster.start(id);
+  catchUp(cluster);
+  assert.ok(cluster.logOf(MemberId(4n)).firstIndex() > 1);
+});
 
 test("a leader also counts the entries from before its restart", () => {
   const cluster = newCluster({ members: 1, mebibytes: 5 });
