@@ -20,7 +20,9 @@ const startShare = 0.9;
 const changeShare = 0.05;
 /** The largest gap that a compacted row leaves. A larger row has its own pages, which are freed. */
 const emptyBytesPerRowMax = 2_048;
+/** A failure is repeated after this time, or when the store has shrunk to this share. */
 const retryMs = 600_000;
+const retryShare = 0.5;
 
 interface AutoDefragmentParts {
   readonly defragment: Pick<Defragment, "add">;
@@ -37,7 +39,7 @@ export class AutoDefragment {
   #denseBytes = 0;
   #limits = { version: -1, bytes: 0 };
   #isRunning = false;
-  #notBeforeMs = Number.NEGATIVE_INFINITY;
+  #retry = { atMs: Number.NEGATIVE_INFINITY, belowBytes: 0 };
 
   constructor(context: MemberContext, parts: AutoDefragmentParts) {
     const { state } = context;
@@ -62,7 +64,9 @@ export class AutoDefragment {
 
     const emptyBytes = emptyBytesPerRowMax * (store.counters.compactedRows - this.#denseRows);
     const isSparse = this.#sparseStore.check(emptyBytes);
-    if (ports.clock.nowMs() < this.#notBeforeMs) return;
+    const { atMs, belowBytes } = this.#retry;
+    if (ports.clock.nowMs() < atMs && disk.size.inUseBytes >= belowBytes) return;
+
     if (isSparse && !this.#isRunning) {
       const { allocatedBytes: size, inUseBytes: used } = disk.size;
       const isOptional = !disk.isReached;
@@ -110,7 +114,8 @@ export class AutoDefragment {
       },
       onRejected: () => {
         this.#isRunning = false;
-        this.#notBeforeMs = ports.clock.nowMs() + retryMs;
+        const belowBytes = retryShare * this.#parts.disk.size.inUseBytes;
+        this.#retry = { atMs: ports.clock.nowMs() + retryMs, belowBytes };
       },
     };
     this.#parts.defragment.add(completion, { isAutomatic: true, isOptional });

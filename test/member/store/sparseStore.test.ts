@@ -1,7 +1,9 @@
 // A member returns the free pages of its store to the disk.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { errNoSpace } from "../../../src/base/errors.ts";
 import { logTexts } from "../../../src/member/logTexts.ts";
+import { Defragment } from "../../../src/member/store/defragment.ts";
 import { heldMsMax } from "../../../src/member/store/storeCopy.ts";
 import { compact, put } from "../support.ts";
 import { disksOf, hourTicks, kib, SizedCluster } from "./sizedDisks.ts";
@@ -55,6 +57,23 @@ test("on a nearly full disk, a member returns free space at once", () => {
   writeAndCompact(sized, 50);
   sized.cluster.tick(20);
   assert.equal(startTimes(sized).length, 1);
+  assert.ok(sized.freeBytes(sized.leader.id) > 280 * kib);
+});
+
+test("a failed defragmentation is repeated early only if the store has shrunk", (t) => {
+  const sized = new SizedCluster(disksOf(300));
+  const rejectOnce: Defragment["add"] = (completion) => completion.onRejected(errNoSpace);
+  t.mock.method(Defragment.prototype, "add", rejectOnce, { times: 1 });
+
+  sized.finish(put(sized.leader, "live", Buffer.alloc(20 * kib)));
+  writeAndCompact(sized, 45);
+  sized.cluster.tick(20);
+  assert.equal(startTimes(sized).length, 1);
+
+  sized.finish(put(sized.leader, "live", Buffer.alloc(0)));
+  writeAndCompact(sized, 1);
+  sized.cluster.tick(20);
+  assert.equal(startTimes(sized).length, 2);
   assert.ok(sized.freeBytes(sized.leader.id) > 280 * kib);
 });
 
