@@ -23,6 +23,11 @@ const roomBytesMin = 200 * kib;
 const bytesPerWrite = 4_000;
 
 const fittingMinimum = "8 revisions";
+/**
+ * A store collects small writes for a second, during which neither they nor their log entries can
+ * be freed. That is at most 512 KiB, but these disks count each KiB as a MiB.
+ */
+const collectedBytes = 2 * bytesPerWrite * Math.ceil(1_000_000 / writeGapUs);
 /** The history of this period does not fit. */
 const periodUs = 12_000_000;
 const longMinimum = `${periodUs / 1e6}s`;
@@ -39,7 +44,8 @@ export function checkFullDisks(cluster: SimCluster, random: Prng): void {
   if (minimum === longMinimum) cluster.run(firstSampleUs);
 
   const volumes = new Set(members.map((member) => filesOf(member).volume));
-  for (const volume of volumes) shrink(volume, members, random);
+  const roomBytes = roomBytesMin + (minimum === fittingMinimum ? collectedBytes : 0);
+  for (const volume of volumes) shrink(volume, members, roomBytes, random);
   const largestBytes = Math.max(
     ...members.map((member) => shareOf(filesOf(member).volume, members)),
   );
@@ -72,10 +78,15 @@ const usersOf = (volume: Volume, members: readonly SimMember[]): readonly Volume
 const shareOf = (volume: Volume, members: readonly SimMember[]): number =>
   volume.sizeBytes / usersOf(volume, members).length;
 
-function shrink(volume: Volume, members: readonly SimMember[], random: Prng): void {
+function shrink(
+  volume: Volume,
+  members: readonly SimMember[],
+  roomBytes: number,
+  random: Prng,
+): void {
   volume.sizeBytes = volume.usedBytes;
   for (const { fileBytes } of usersOf(volume, members)) {
-    volume.sizeBytes += 2 * fileBytes + roomBytesMin + random.integer(roomBytesMin);
+    volume.sizeBytes += 2 * fileBytes + roomBytes + random.integer(roomBytesMin);
   }
 }
 
