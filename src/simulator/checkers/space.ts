@@ -15,7 +15,11 @@ import { check } from "./violation.ts";
 
 const name = "space";
 const stepUs = 20_000;
-const writeGapUs = 60_000;
+/**
+ * With shorter gaps, a store would collect the writes of a second (storeWriter.ts). That is at most
+ * 512 KiB, but these disks count each KiB as a MiB, so it would exceed their reserve.
+ */
+const writeGapUs = 110_000;
 /** The time for a request with its retries, or for a state that the members must reach. */
 const withinUs = 20_000_000;
 /** The free space for each member is up to twice this, in addition to twice its data. */
@@ -23,13 +27,8 @@ const roomBytesMin = 200 * kib;
 const bytesPerWrite = 4_000;
 
 const fittingMinimum = "8 revisions";
-/**
- * A store collects small writes for a second, during which neither they nor their log entries can
- * be freed. That is at most 512 KiB, but these disks count each KiB as a MiB.
- */
-const collectedBytes = 2 * bytesPerWrite * Math.ceil(1_000_000 / writeGapUs);
 /** The history of this period does not fit. */
-const periodUs = 12_000_000;
+const periodUs = 18_000_000;
 const longMinimum = `${periodUs / 1e6}s`;
 /** A member dates the revisions before its first sample by its wall clock, which may be wrong. */
 const firstSampleUs = 2_000_000;
@@ -44,8 +43,7 @@ export function checkFullDisks(cluster: SimCluster, random: Prng): void {
   if (minimum === longMinimum) cluster.run(firstSampleUs);
 
   const volumes = new Set(members.map((member) => filesOf(member).volume));
-  const roomBytes = roomBytesMin + (minimum === fittingMinimum ? collectedBytes : 0);
-  for (const volume of volumes) shrink(volume, members, roomBytes, random);
+  for (const volume of volumes) shrink(volume, members, random);
   const largestBytes = Math.max(
     ...members.map((member) => shareOf(filesOf(member).volume, members)),
   );
@@ -78,15 +76,10 @@ const usersOf = (volume: Volume, members: readonly SimMember[]): readonly Volume
 const shareOf = (volume: Volume, members: readonly SimMember[]): number =>
   volume.sizeBytes / usersOf(volume, members).length;
 
-function shrink(
-  volume: Volume,
-  members: readonly SimMember[],
-  roomBytes: number,
-  random: Prng,
-): void {
+function shrink(volume: Volume, members: readonly SimMember[], random: Prng): void {
   volume.sizeBytes = volume.usedBytes;
   for (const { fileBytes } of usersOf(volume, members)) {
-    volume.sizeBytes += 2 * fileBytes + roomBytes + random.integer(roomBytesMin);
+    volume.sizeBytes += 2 * fileBytes + roomBytesMin + random.integer(roomBytesMin);
   }
 }
 
