@@ -188,6 +188,13 @@ function checkServes(cluster: SimCluster, member: SimMember): void {
     `m${member.id} keeps its clients waiting`,
     () => member.member?.internals.catchUp.step === undefined,
   );
+  // A report of a full disk that the network has delayed counts until it expires (fullVoters.ts).
+  waitFor(
+    cluster,
+    serveUs,
+    `m${member.id} still rejects writes for lack of disk space`,
+    () => member.member?.service.status().isDiskShort !== true,
+  );
 
   let state = "open";
   cluster.workload.probe(member, (end) => {
