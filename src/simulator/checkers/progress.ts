@@ -188,7 +188,7 @@ function checkServes(cluster: SimCluster, member: SimMember): void {
     `m${member.id} keeps its clients waiting`,
     () => member.member?.internals.catchUp.step === undefined,
   );
-  // A report of a full disk that the network has delayed counts until it expires (fullVoters.ts).
+  // A peer's report of a full disk may arrive late, and counts until it expires (fullVoters.ts).
   waitFor(
     cluster,
     serveUs,

@@ -16,8 +16,8 @@ import { check } from "./violation.ts";
 const name = "space";
 const stepUs = 20_000;
 /**
- * With shorter gaps, a store would collect the writes of a second (storeWriter.ts). That is at most
- * 512 KiB, but these disks count each KiB as a MiB, so it would exceed their reserve.
+ * This exceeds `seriesGapMs` (storeWriter.ts). Faster writes would be collected in batches of up to
+ * 512 KiB, which is more than the reserve of a simulated disk.
  */
 const writeGapUs = 110_000;
 /** The time for a request with its retries, or for a state that the members must reach. */

@@ -141,6 +141,24 @@ test("trap: entries of earlier incarnations are compacted, however often the mem
   assert.equal(fixture.base(), 44);
 });
 
+test("the last store batch counts only after a successful sync of the store", () => {
+  const fixture = new Fixture();
+  const completions: ((isSynced: boolean) => void)[] = [];
+  const backend = { sync: (done: (isSynced: boolean) => void) => void completions.push(done) };
+  fixture.append(110);
+  fixture.flush();
+
+  fixture.compaction.syncStore(backend);
+  assert.equal(fixture.base(), 0, "the sync is in progress");
+
+  completions.shift()?.(false);
+  assert.equal(fixture.base(), 0, "the sync has failed");
+
+  fixture.compaction.syncStore(backend);
+  completions.shift()?.(true);
+  assert.equal(fixture.base(), 100);
+});
+
 test("after a snapshot is installed, log compaction counts from its index", () => {
   const fixture = new Fixture();
   fixture.append(109);
