@@ -72,10 +72,6 @@ function beginsWithFormat(file: string, format: number): boolean {
   return text?.startsWith(formatPrefix + format) === true;
 }
 
-/** Whether anything has been appended since `writeTrust`, even in part. */
-export const hasAppended = (file: string): boolean =>
-  existsSync(journalBeside(file)) || beginsWithFormat(file, formats.needsJournal);
-
 /** Whether the files are as `writeTrust` leaves them. */
 export const isCompacted = (file: string): boolean =>
   !existsSync(journalBeside(file)) && beginsWithFormat(file, formats.complete);

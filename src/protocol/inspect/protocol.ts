@@ -168,8 +168,8 @@ export interface WatcherList {
   readonly watchers: readonly WatcherEntry[];
   /** Whether a backup watches this member, listed or not. */
   readonly hasBackup: boolean;
-  /** Whether a backup reports that it is far behind. Releases before 0.17.0 omit it. */
-  readonly isBackupBehind?: boolean;
+  /** Whether a backup reports that it is far behind. */
+  readonly isBackupBehind: boolean;
   readonly isComplete: boolean;
 }
 

@@ -9,7 +9,6 @@ import type { Member } from "../../member/member.ts";
 import { listVoterIds } from "../../member/membership/memberInfo.ts";
 import type { PeerLink } from "../../member/peer/link.ts";
 import { areMajority } from "../../raft/quorum.ts";
-import type { TrustStore } from "../enrollment/trustStore.ts";
 import type { HostResources } from "./resources.ts";
 import { drainMsMax, endWaitersMsMax, handOverMsMax, relayMsMax } from "./shutdownLimits.ts";
 import type { RunningMember } from "./startup.ts";
@@ -34,7 +33,6 @@ interface Host extends Pick<HostResources, "log" | "post" | "flush"> {
   readonly listener: Pick<HostResources["listener"], "close" | "output">;
   readonly embedded: Pick<HostResources["embedded"], "drain" | "hasOpenRequests">;
   readonly sockets: Pick<HostResources["sockets"], "goAway">;
-  readonly trust?: Pick<TrustStore, "compact"> | undefined;
   readonly pages: { readonly stats: { readonly hasOpenRequests: boolean } };
   readonly peers: Pick<HostResources["peers"], "relay"> & {
     readonly link: Pick<PeerLink, "connected">;
@@ -77,10 +75,6 @@ export class Shutdown {
 
     if (this.#deadlineMs === undefined) await this.#host.listener.close({ graceMs });
     else await this.#flushOutput(this.#deadlineMs + graceMs);
-
-    await this.#host.trust?.compact().catch((error: Error) => {
-      this.#host.log.warn("failed to compact the trust state", { error: error.message });
-    });
   }
 
   /** Stops accepting requests on every protocol, and waits for those in progress. */

@@ -2,14 +2,12 @@
 // The tests build on each other.
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
 import { after, test } from "node:test";
 import { connect } from "node:tls";
 import { formCluster } from "../../../bench/harness/formCluster.ts";
 import { freePorts } from "../../../bench/harness/ports.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { CredentialFiles } from "../../../src/setup/credentialFiles.ts";
-import { LocalMember } from "../../../src/setup/localMember.ts";
 import { ownCtl, runPrinted } from "../../cli/testEnvironment.ts";
 import { serverEntry } from "../../support/paths.ts";
 import { fails, ready, SetupHost, succeeds } from "../../support/servers/setupHost.ts";
@@ -98,21 +96,6 @@ test("the revocation survives a crash of all members, and reaches one that was d
   await asRoot("user get kim", c);
 
   for (const member of [b, c]) assert.equal(await isAdmitted(former, member), false);
-});
-
-test("after a shutdown, trust.json has the revocation, which a rollback to 0.16.0 needs", async () => {
-  await b.host.kill();
-  const server = await ready(b.host.quorlet([]));
-  await retryTransient(() => asRoot("user list", b), "a quorum");
-  await asRoot("user add lee --no-password", b);
-  // The first save after a start may write the whole state anyway.
-  for (const name of ["kim", "lee"]) await asRoot(`user delete ${name}`, b);
-  const { pki } = new LocalMember(b.host.dataDir);
-  const { names } = pki.readTrust();
-
-  await server.stop();
-  assert.deepEqual(JSON.parse(readFileSync(pki.file("trust.json"), "utf8")).names, names);
-  await ready(b.host.quorlet([]));
 });
 
 test("ca rotate fails at a member that cannot know whether the last rotation has ended", async () => {
