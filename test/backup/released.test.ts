@@ -85,6 +85,7 @@ for (const [release, commit] of Object.entries({
   "0.14.0": "c709fce4",
   "0.15.0": "3527f30d",
   "0.16.0": "e8e2523d",
+  "0.17.0": "133124ce",
 })) {
   test(`a backup of ${release} is verified and restored`, async () => {
     const backup = new TestBackup();
