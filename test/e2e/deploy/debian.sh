@@ -12,7 +12,9 @@ chmod 755 "$root"
 if [[ -n ${QUORLET_DEBIAN_ROOT:-} ]]; then
   cp -a "$QUORLET_DEBIAN_ROOT/." "$root"
 else
-  unshare --mount debootstrap --variant=minbase --include=systemd,systemd-sysv,dbus "${1:-bookworm}" "$root" ${2:+"$2"} | tail -1
+  # The package depends on libatomic1, which the container cannot download.
+  packages=systemd,systemd-sysv,dbus,libatomic1
+  unshare --mount debootstrap --variant=minbase --include=$packages "${1:-bookworm}" "$root" ${2:+"$2"} | tail -1
 fi
 .deploy/debian/build "$root/quorlet.deb"
 cp test/e2e/deploy/debianInside.sh "$root"
