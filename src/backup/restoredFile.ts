@@ -1,4 +1,5 @@
 import { LeaseId, noLease } from "../base/brand.ts";
+import { toLatin1 } from "../base/bytes.ts";
 import { Writer } from "../protocol/proto/writer.ts";
 import { SnapshotFile } from "../restore/snapshotFile.ts";
 import { decodeEtcdLease, type EtcdLease, encodeEtcdLease } from "../state/etcdFormat/etcdLease.ts";
@@ -28,6 +29,8 @@ export class RestoredFile {
   readonly #writer = new Writer();
   /** The TTL of each lease that a change attached; 0 if unknown. IDs are unsigned, as rows sort. */
   readonly #leases = new Map<bigint, number>();
+  /** The lease of each key whose last change attached one. The keys are decoded as Latin-1. */
+  readonly #leaseByKey = new Map<string, bigint>();
 
   #pages: Buffer[] = [];
   #pendingBytes = 0;
@@ -62,10 +65,7 @@ export class RestoredFile {
       const value = isDelete ? this.#writer.finish() : keyValue;
       this.#keys.add(this.#revisionWriter.write(revision, this.#subRevision, kind), value);
 
-      if (lease !== noLease) {
-        const id = BigInt.asUintN(64, lease);
-        if (!this.#leases.has(id)) this.#leases.set(id, 0);
-      }
+      this.#trackLease(key, lease);
       if (this.#pendingBytes >= chunkBytes) await this.#writePages();
     }
 
@@ -73,6 +73,20 @@ export class RestoredFile {
       const id = BigInt.asUintN(64, BigInt(text));
       if (this.#leases.has(id)) this.#leases.set(id, ttlSec);
     }
+  }
+
+  #trackLease(key: Uint8Array, lease: LeaseId): void {
+    if (lease === noLease && this.#leaseByKey.size === 0) return;
+
+    const text = toLatin1(key);
+    if (lease === noLease) {
+      this.#leaseByKey.delete(text);
+      return;
+    }
+
+    const id = BigInt.asUintN(64, lease);
+    this.#leaseByKey.set(text, id);
+    if (!this.#leases.has(id)) this.#leases.set(id, 0);
   }
 
   /** Writes the other buckets, the first pages and the checksum. */
@@ -96,8 +110,9 @@ export class RestoredFile {
     await this.#writeAt(this.#writtenBytes, checksum);
   }
 
+  /** A lease without keys is not added. It has usually ended, and a queue leaves one per job. */
   *#mergeLeases(rows: Iterable<BoltEntry>): Generator<BoltEntry, void> {
-    const added = BigUint64Array.from(this.#leases.keys()).sort();
+    const added = BigUint64Array.from(new Set(this.#leaseByKey.values())).sort();
     let at = 0;
     for (const row of rows) {
       const id = row.key.readBigUInt64BE();

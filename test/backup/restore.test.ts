@@ -101,6 +101,20 @@ test("restored leases have their latest TTL, or a default if they ended too earl
   assert.match(late.warnings, /TTL of 60 s \(1 in this file/);
 });
 
+test("a lease that was granted after the snapshot is restored only while it has a key", async () => {
+  const backup = await start();
+  backup.cluster.leases.set(1, 10).set(2, 20).set(3, 30).set(4, 40);
+  await backup.record("b=1@1 c=1@2 d=1@3 e=1@3", "b c=2@4 d=2", "e");
+
+  for (const { revision, leases } of [
+    { revision: 3, leases: "1:10 2:20 3:30" },
+    { revision: 4, leases: "3:30 4:40" },
+    { revision: 5, leases: "4:40" },
+  ]) {
+    assert.equal((await backup.restore({ revision })).leases, leases);
+  }
+});
+
 test("a failed request for a TTL is reported, and is repeated for the next segment", async () => {
   const backup = await start();
   const { cluster } = backup;
