@@ -122,7 +122,11 @@ export class TrustIndex {
   }
 
   find(serial: string): CertificateRecord | undefined {
-    return this.#families.get(familyOf(serial))?.records.find((one) => one.serial === serial);
+    return this.listFamilyOf(serial).find((one) => one.serial === serial);
+  }
+
+  listFamilyOf(serial: string): readonly CertificateRecord[] {
+    return this.#families.get(familyOf(serial))?.records ?? [];
   }
 
   listRecordsOf(name: string): readonly CertificateRecord[] {

@@ -83,7 +83,7 @@ export interface TrustState {
 
 export const emptyTrust: TrustState = { certificates: [], names: [] };
 /** How long an expired certificate stays listed. */
-const retentionMs = 86_400_000;
+export const retentionMs = 86_400_000;
 /**
  * Only the newest renewals of a certificate are listed, so that one client cannot fill the list.
  */

@@ -104,12 +104,15 @@ export class ClientIssuer {
   }
 
   async renew(caller: RemoteCaller, request: Json): Promise<Json> {
-    return this.#issue(caller, request, () => {
+    const response = await this.#issue(caller, request, () => {
       const { certificate } = caller;
       const name = commonNameIn(certificate) ?? "";
       const family = familyOf(serialOf(certificate));
       return { ...parseClientTerms(certificate), name, family };
     });
+
+    if (request.isAutomatic === true) this.#parts.store.onAutomaticRenewal(caller.certificate);
+    return response;
   }
 
   /** The caller must have the role root. */
