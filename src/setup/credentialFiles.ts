@@ -257,10 +257,18 @@ export class CredentialFiles {
   }
 
   async #isLinked(): Promise<boolean> {
-    const targets = await Promise.all(
-      parts.map((part) => fs.readlink(this.file(part)).catch(() => "")),
-    );
-    return parts.every((part, at) => targets[at] === path.join(currentName, names[part]));
+    const targets = await Promise.all(parts.map((part) => this.#readLink(part)));
+    return parts.every((part, at) => targets[at] === currentPathOf(part));
+  }
+
+  /** Whether the file is a link that no renewal has made. */
+  async isForeignLink(part: keyof Credentials): Promise<boolean> {
+    const target = await this.#readLink(part);
+    return target !== undefined && target !== currentPathOf(part);
+  }
+
+  #readLink(part: keyof Credentials): Promise<string | undefined> {
+    return fs.readlink(this.file(part)).catch(() => undefined);
   }
 
   /** Turns the files into links to the same contents. Returns false without symbolic links. */
@@ -282,7 +290,7 @@ export class CredentialFiles {
     }
 
     await this.#link(currentName, path.basename(await this.#copyToNewVersion(this.path)));
-    for (const part of parts) await this.#link(names[part], path.join(currentName, names[part]));
+    for (const part of parts) await this.#link(names[part], currentPathOf(part));
     return true;
   }
 
@@ -341,5 +349,7 @@ export class CredentialFiles {
     await syncDirectoryAsync(this.path);
   }
 }
+
+const currentPathOf = (part: keyof Credentials): string => path.join(currentName, names[part]);
 
 const newVersion = (): string => `${versionPrefix}${randomBytes(6).toString("hex")}`;

@@ -3,7 +3,15 @@ import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
-import { appendFileSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  existsSync,
+  lstatSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import fs from "node:fs/promises";
 import { join } from "node:path";
 import { after, test } from "node:test";
@@ -12,15 +20,17 @@ import { promisify } from "node:util";
 import { build } from "esbuild";
 import { freePorts } from "../../bench/harness/ports.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
+import { utf8Bytes } from "../../src/base/bytes.ts";
 import type { SocketChannel } from "../../src/client/connection/socketChannel.ts";
 import { connectFromDirectory } from "../../src/client.ts";
-import { hostsFor, serialOf } from "../../src/pki/clientCertificate.ts";
+import type { CertificatePair } from "../../src/net/certificateFiles.ts";
+import { familyOf, hostsFor, serialOf } from "../../src/pki/clientCertificate.ts";
 import { issueCertificate } from "../../src/pki/issue.ts";
 import { CredentialFiles } from "../../src/setup/credentialFiles.ts";
 import { DirectoryKeeper } from "../../src/setup/credentials/keeper.ts";
 import { LocalMember } from "../../src/setup/localMember.ts";
 import { projectRoot } from "../support/paths.ts";
-import { ready, SetupHost, succeeds } from "../support/servers/setupHost.ts";
+import { fails, ready, SetupHost, succeeds } from "../support/servers/setupHost.ts";
 import { retryTransient } from "../support/turns.ts";
 
 const minuteMs = 60_000;
@@ -62,6 +72,38 @@ await build({ stdin, bundle: true, platform: "node", logLevel: "error", outfile:
 async function runScript({ path }: CredentialFiles): Promise<void> {
   const { stderr } = await promisify(execFile)(process.execPath, [script, path]);
   assert.equal(stderr, "");
+}
+
+/** Completes one check on a connection to `address`, at which a member lists these endpoints. */
+async function checkAt(files: CredentialFiles, address: string, endpoints: string): Promise<void> {
+  const response = {
+    ca: pki.clientBundle(undefined),
+    fingerprints: pki.fingerprints(undefined),
+    endpoints: endpoints.split(","),
+    nowMs: Date.now(),
+  };
+  const probes = { request: async () => utf8Bytes(JSON.stringify(response)) };
+  const ended = Promise.withResolvers<void>();
+  let isStarted = false;
+  const channel = {
+    // The keeper reads this when it plans its next check.
+    get closed(): boolean {
+      if (isStarted) ended.resolve();
+      return true;
+    },
+    preferredConnection: { key: `${address}/#1`, wasOpen: true, hasReachedMember: true, probes },
+    listen: () => {},
+    onConnection: (listener: () => void) => listener(),
+  };
+
+  const tls = {
+    caFile: files.file("ca"),
+    certFile: files.file("cert"),
+    keyFile: files.file("key"),
+  };
+  new DirectoryKeeper(files.path, channel as unknown as SocketChannel, { tls }).start();
+  isStarted = true;
+  await ended.promise;
 }
 
 const untilRenewed = (files: CredentialFiles, cert: string): Promise<void> =>
@@ -138,6 +180,63 @@ test("the endpoints follow the members only if Quorlet wrote them", async () => 
     await runScript(edited);
     assert.equal(readFileSync(file, "utf8"), outdated);
   }
+});
+
+test("the endpoints change only if both lists have the address of the connection", async () => {
+  const other = `https://127.0.0.1:${unusedPort}`;
+  for (const { reason, address, listed, expected } of [
+    { reason: "a member was added", address: members, listed: outdated, expected: outdated },
+    { reason: "the directory was replaced", address: other, listed: other, expected: members },
+    { reason: "the address is forwarded", address: members, listed: other, expected: members },
+  ]) {
+    const files = await issue(0);
+    await checkAt(files, address, listed);
+    assert.equal(files.endpoints, expected, reason);
+  }
+});
+
+test("a file with only the CA of a proxy is no reason for a renewal", async (t) => {
+  const files = await issue(0);
+  writeFileSync(files.file("ca"), otherCa);
+  const lock = t.mock.method(CredentialFiles.prototype, "withLock");
+
+  await checkAt(files, members, members);
+  assert.ok(lock.mock.calls.every((call) => (call.this as CredentialFiles).path !== files.path));
+});
+
+test("links to the files of another directory are not replaced", async () => {
+  const original = await issue(41);
+  const links = new CredentialFiles(tempDir());
+  const names = ["ca.crt", "client.crt", "client.key", "endpoints", ".members"];
+  for (const name of names) symlinkSync(join(original.path, name), join(links.path, name));
+
+  await checkAt(links, members, outdated);
+  for (const name of names) assert.ok(lstatSync(join(links.path, name)).isSymbolicLink(), name);
+});
+
+test("a copy that is renewed a second time does not hide its expiry", async () => {
+  const dayMs = 24 * 60 * minuteMs;
+  const issueAged = (ageDays: number, serialPrefix?: string): CertificatePair =>
+    issueCertificate({
+      commonName: "job",
+      purposes: ["clientAuth"],
+      hosts: hostsFor({ isRenewable: true, origins: [] }),
+      issuer: pki.read("client-ca"),
+      serialPrefix,
+      nowMs: Date.now() - ageDays * dayMs,
+      validMs: 365 * dayMs,
+    });
+  const original = issueAged(340);
+  const lost = issueAged(1, familyOf(serialOf(new X509Certificate(original.cert))));
+  await new LocalMember(host.dataDir).request("credentials-record", { cert: lost.cert });
+
+  const copy = await issue(0);
+  await copy.write({ ...original, ca: pki.clientBundle(undefined) });
+  using _client = connectFromDirectory(copy.path);
+  await untilRenewed(copy, original.cert);
+
+  const report = /The client job loses access/;
+  await retryTransient(() => fails(host.quorlet(["doctor"]), report), "the report");
 });
 
 test("a renewal that fails causes a warning, and no call fails", async (t) => {

@@ -2,7 +2,7 @@
 // requests are probes, which affect no call and do not keep the process alive. The client notices
 // the changed files as it does those of any other process.
 import { X509Certificate } from "node:crypto";
-import { readFileSync } from "node:fs";
+import { lstatSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { attempt } from "../../base/attempt.ts";
 import { errorMessage } from "../../base/builtins.ts";
@@ -81,7 +81,8 @@ export class DirectoryKeeper {
     const response = fetchAuthorities(connection);
     const steps = [
       () => this.#renewIfDue(connection, response),
-      async () => this.#followMembers(endpointsIn(await response)),
+      async () =>
+        this.#followMembers(endpointsIn(await response), keyAddress(connection?.key ?? "")),
     ];
     // Nothing may reach the program. The next check repeats a step that has failed.
     await response.catch(() => {});
@@ -121,9 +122,11 @@ export class DirectoryKeeper {
     // Parsing the CAs and verifying the signature would be most of an idle client's work.
     if (cas === this.#currentCas) return findDueMs(certificate) <= Number(response.nowMs);
 
-    if (findRemainingMs(certificate, splitCas(ca, response).own, response) === 0) return true;
+    // A file without any CA of this cluster is meant for a proxy, or for another cluster.
+    const { own } = splitCas(ca, response);
+    if (own !== "" && findRemainingMs(certificate, own, response) === 0) return true;
     this.#currentCas = cas;
-    return false;
+    return findDueMs(certificate) <= Number(response.nowMs);
   }
 
   /** @returns undefined if the program has chosen another certificate than the directory's. */
@@ -177,13 +180,19 @@ export class DirectoryKeeper {
     );
   }
 
-  async #followMembers(members: string): Promise<void> {
+  /** @param address that of the member that has listed them. */
+  async #followMembers(members: string, address: string): Promise<void> {
     const listed = parseEndpoints(this.#read("endpoints"));
+    // The directory may by now be that of another cluster, and the members' own URLs may be
+    // unreachable from here.
+    if (!hasAddress(listed, address) || !hasAddress(members, address)) return;
+
     const recorded = attempt(() => parseEndpoints(this.#read(membersName)));
     // Without a record, only a list of exactly the members is known not to be a person's choice.
     const isGenerated = recorded === listed || (recorded !== "" && listed === members);
     const isCurrent = recorded === listed && hasSameUrls(listed, members);
-    if (members === "" || !isGenerated || isCurrent) return;
+    if (!isGenerated || isCurrent) return;
+    if (lstatSync(join(this.#directory, "endpoints")).isSymbolicLink()) return;
 
     const { saveEndpoints } = await import("./updates.ts");
     await saveEndpoints(this.#directory, members);
@@ -193,6 +202,10 @@ export class DirectoryKeeper {
     return readFileSync(join(this.#directory, name), "utf8");
   }
 }
+
+/** @param address in the channel's form, which is normalized unless it is a tunnel's URL. */
+const hasAddress = (list: string, address: string): boolean =>
+  list.split(",").some((url) => url === address || URL.parse(url)?.href === address);
 
 async function fetchAuthorities(connection: MemberConnection | undefined): Promise<Json> {
   if (connection === undefined) {

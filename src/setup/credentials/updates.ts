@@ -11,6 +11,7 @@ import { parseProxyOption } from "../../net/proxyRules.ts";
 import { innerUrl, tunnelTo } from "../../net/tunnelUrl.ts";
 import { credentialsPath } from "../../protocol/credentials.ts";
 import { CredentialFiles } from "../credentialFiles.ts";
+import { describeCopy } from "./copies.ts";
 import { type Obtained, obtainCredentials, renewalTimeoutMs, renewFiles } from "./renewal.ts";
 
 export async function saveEndpoints(directory: string, members: string): Promise<void> {
@@ -30,7 +31,11 @@ export async function renewDirectory(
   { certificate, addedCas, address }: Renewal,
   options: ConnectOptions,
 ): Promise<void> {
-  await renewFiles(new CredentialFiles(directory), certificate, async () => {
+  const files = new CredentialFiles(directory);
+  const copy = await describeCopy(files);
+  if (copy !== undefined) throw new Error(copy);
+
+  await renewFiles(files, certificate, async () => {
     const { credentials, ...obtained } = await obtain(address, options);
     return { ...obtained, credentials: { ...credentials, ca: credentials.ca + addedCas } };
   });
@@ -48,7 +53,7 @@ async function obtain(address: string, options: ConnectOptions): Promise<Obtaine
 
   try {
     return await obtainCredentials(`${tls.key}`, async (request) => {
-      const message = utf8Bytes(JSON.stringify(request));
+      const message = utf8Bytes(JSON.stringify({ ...request, isAutomatic: true }));
       const probe = { path: credentialsPath("Renew"), message, timeoutMs: renewalTimeoutMs };
       return JSON.parse(utf8Text(await connection.probes.request(probe)));
     });
