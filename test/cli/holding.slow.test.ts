@@ -7,7 +7,8 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { after, test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
-import { listProcesses } from "../../src/cli/io/processList.ts";
+import { execute } from "../../src/cli/io/execute.ts";
+import { findProcess, listProcesses } from "../../src/cli/io/processList.ts";
 import { Cluster } from "../../src/quorlet.ts";
 import { noProc } from "../support/needs.ts";
 import { serverEntry } from "../support/paths.ts";
@@ -115,6 +116,48 @@ test("a stopped lock", { skip: noProc, concurrency: 3 }, async (t) => {
     }),
   );
   await Promise.all(subtests);
+});
+
+test("a signal that the command ignores stops nothing", { skip: noProc }, async () => {
+  // The command ends when lock has replaced its witnesses, which it does for each signal.
+  const script = `trap '' HUP
+    children() { grep -ls "^PPid:.$PPID$" /proc/[0-9]*/status; }
+    until [ "$(children | wc -l)" = 3 ]; do sleep 0.05; done
+    before=$(children); kill -HUP 0
+    until [ "$(children | grep -cxF "$before")" = 1 ]; do sleep 0.05; done
+    sleep 600 >/dev/null & echo $!`;
+  const args = [serverEntry, "lock", "ignored", ...where, "--", "bash", "-c", script];
+  const lock = spawn(process.execPath, args, {
+    detached: true,
+    stdio: ["ignore", "pipe", "ignore"],
+  });
+
+  const [output, [code]] = await Promise.all([text(lock.stdout), once(lock, "exit")]);
+
+  const server = findProcess(Number(output));
+  if (server !== undefined) process.kill(server.pid, "SIGKILL");
+  assert.deepEqual({ code, isZombie: server?.isZombie }, { code: 0, isZombie: false });
+});
+
+const supervised = { environment: process.env, supervisedBy: { ETCD_LOCK_KEY: "none" } };
+
+test("a supervised command leaves no child for another to reap", { skip: noProc }, async () => {
+  const listChildren = (): readonly number[] =>
+    listProcesses().flatMap(({ pid, parentPid }) => (parentPid === process.pid ? pid : []));
+  const earlier = listChildren();
+
+  await execute(["true"], supervised);
+
+  const left = listChildren().filter((pid) => !earlier.includes(pid));
+  assert.deepEqual(left, []);
+});
+
+test("a command is awaited although cat cannot be started", { skip: noProc }, async () => {
+  // For a file in the path, Node.js throws instead of emitting an error.
+  const env = { ...process.env, PATH: job };
+  const args = [serverEntry, "lock", "no-cat", ...where, "--", "/bin/sh", "-c", "exit 7"];
+  const [code] = await once(spawn(process.execPath, args, { env, stdio: "ignore" }), "exit");
+  assert.equal(code, 7);
 });
 
 test("only quorlet lock supervises its command", async () => {

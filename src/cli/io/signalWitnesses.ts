@@ -2,13 +2,14 @@
 // Two idle children stand for them: one in the process group of this process, and one outside it.
 
 import { type ChildProcess, spawn } from "node:child_process";
+import { attempt } from "../../base/attempt.ts";
 
 export const witnessedSignals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 /** A terminal and timeout signal the process group, and systemd signals all processes. */
 export type Recipients = "self" | "group" | "all";
 
-export class SignalWitnesses implements Disposable {
+export class SignalWitnesses implements AsyncDisposable {
   readonly #inGroup = new Witness({ detached: false });
   readonly #outsideGroup = new Witness({ detached: true });
 
@@ -26,15 +27,15 @@ export class SignalWitnesses implements Disposable {
     return pid === this.#inGroup.pid || pid === this.#outsideGroup.pid;
   }
 
-  [Symbol.dispose](): void {
-    this.#inGroup.end();
-    this.#outsideGroup.end();
+  /** Waits for their exit, because the first process of many containers reaps no orphans. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all([this.#inGroup.kill(), this.#outsideGroup.kill()]);
   }
 }
 
 class Witness {
   readonly #wasSignalled = Promise.withResolvers<boolean>();
-  #child: ChildProcess;
+  #child: ChildProcess | undefined;
   #isEnding = false;
 
   constructor({ detached }: { readonly detached: boolean }) {
@@ -42,23 +43,31 @@ class Witness {
   }
 
   get pid(): number | undefined {
-    return this.#child.pid;
+    return this.#child?.pid;
   }
 
   /** On a busy host, the signal may still be pending, but it precedes the end of the input. */
   async wasSignalled(): Promise<boolean> {
-    this.end();
+    this.#isEnding = true;
+    this.#child?.stdin?.destroy();
     return await this.#wasSignalled.promise;
   }
 
-  end(): void {
-    this.#isEnding = true;
-    this.#child.stdin?.destroy();
+  /** Also ends a witness that is suspended. */
+  async kill(): Promise<void> {
+    if (this.pid !== undefined) this.#child?.kill("SIGKILL");
+    await this.wasSignalled();
   }
 
-  #start(detached: boolean): ChildProcess {
+  #start(detached: boolean): ChildProcess | undefined {
     // It ends with its input, also if this process is killed.
-    const child = spawn("cat", { detached, stdio: ["pipe", "ignore", "ignore"] });
+    const child = attempt(() => spawn("cat", { detached, stdio: ["pipe", "ignore", "ignore"] }));
+    // Node.js throws some failures of the start, such as ENOMEM, and emits the others.
+    if (child === undefined) {
+      this.#wasSignalled.resolve(false);
+      return undefined;
+    }
+
     child.on("error", () => this.#wasSignalled.resolve(false));
     child.on("exit", (_code, signal) => {
       const isWitnessed = witnessedSignals.some((one) => one === signal);

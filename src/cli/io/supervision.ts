@@ -75,7 +75,7 @@ export class Supervision {
 
     for (const signal of witnessedSignals) process.off(signal, this.#onSignal);
     await this.#decision;
-    this.#witnesses[Symbol.dispose]();
+    await this.#witnesses[Symbol.asyncDispose]();
   }
 
   readonly #onSignal = (signal: StopSignal): void => {
@@ -97,24 +97,29 @@ export class Supervision {
     const isIgnored = signal === "SIGHUP" && this.#ignoresHangup;
     const isRepeated = this.#handled.has(signal);
     if (recipients === "self" && (isIgnored || isRepeated)) return;
-    this.#handled.add(signal);
 
     const all = listProcesses();
+    const signalBit = 1 << (constants.signals[signal] - 1);
+    const ignores = ({ ignoredSignals }: ListedProcess): boolean =>
+      (ignoredSignals & signalBit) !== 0;
+
+    // A program under nohup continues, and may later start processes that are to outlive it.
+    const child = all.find(({ pid }) => pid === this.#child.pid && this.#isChildAlive());
+    if (child !== undefined && ignores(child)) return;
+    this.#handled.add(signal);
+
     const ownGroupId = all.find(({ pid }) => pid === process.pid)?.groupId;
     const isReached = (groupId: number | undefined): boolean =>
       recipients === "all" || (recipients === "group" && groupId === ownGroupId);
 
     // A shell starts background commands with SIGINT ignored.
-    const signalBit = 1 << (constants.signals[signal] - 1);
-    this.#hasReceived = ({ groupId, ignoredSignals }) =>
-      isReached(groupId) && (ignoredSignals & signalBit) === 0;
+    this.#hasReceived = (listed) => isReached(listed.groupId) && !ignores(listed);
 
     // This finds the children of an ended parent even if their variables are unknown.
     const isOrphan = ({ pid, parentPid, groupId }: ListedProcess): boolean =>
       parentPid === initPid && groupId === ownGroupId && !this.#witnesses.has(pid);
-    const own = this.#listOwn(all, recipients === "self" ? undefined : isOrphan);
+    this.#listOwn(all, recipients === "self" ? undefined : isOrphan);
 
-    const child = own.find(({ pid }) => pid === this.#child.pid);
     if (isIgnored || isRepeated || isReached(child?.groupId)) return;
     // If the method kill is not permitted, it reports that as a failure of the child.
     if (this.#child.pid !== undefined && this.#isChildAlive()) sendSignal(this.#child.pid, signal);
