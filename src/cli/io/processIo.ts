@@ -13,6 +13,15 @@ import { fitToTerminal } from "./terminalMessage.ts";
 /** After a signal, the process waits this long for the reader of its output. */
 const lastOutputMsMax = 1_000;
 
+/** A shell reports the end by a signal as this code plus the signal's number. */
+const signalCodeBase = 128;
+
+function endBySignal(signal: NodeJS.Signals): void {
+  process.kill(process.pid, signal);
+  // The signal does not end the first process of a container.
+  process.exit(signalCodeBase + process.getBuiltinModule("node:os").constants.signals[signal]);
+}
+
 /** Streams are opened when they are first used, since each takes a millisecond. */
 export function processIo(stdout: StandardOutput, tool: Tool = "quorlet"): CommandIo {
   let interruption: AbortController | undefined;
@@ -95,12 +104,12 @@ export function processIo(stdout: StandardOutput, tool: Tool = "quorlet"): Comma
       return interruption.signal;
     },
     beforeKill: (listener) => {
+      stdout.avoidBlocking();
       for (const signal of stopSignals()) {
         process.once(signal, () => {
-          const kill = (): void => void process.kill(process.pid, signal);
           listener();
-          stdout.flush(kill);
-          setTimeout(kill, lastOutputMsMax);
+          stdout.flush(() => endBySignal(signal));
+          setTimeout(() => endBySignal(signal), lastOutputMsMax);
         });
       }
     },

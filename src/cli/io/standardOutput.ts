@@ -12,6 +12,11 @@ export class StandardOutput {
     return this.#opened().isTTY === true;
   }
 
+  /** A direct write to a full pipe blocks the thread, and with it the listeners of signals. */
+  avoidBlocking(): void {
+    this.#isDirect = false;
+  }
+
   write(output: string | Uint8Array): void {
     const bytes = typeof output === "string" ? Buffer.from(output) : output;
     const written = this.#isDirect ? tryWrite(bytes) : 0;

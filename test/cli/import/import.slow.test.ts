@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
+import { open } from "node:fs/promises";
 import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
 import { Readable } from "node:stream";
@@ -15,6 +16,7 @@ import { utf8Text } from "../../../src/base/bytes.ts";
 import { enableTestUsers } from "../../../src/cluster/testing/users.ts";
 import { Cluster } from "../../../src/quorlet.ts";
 import { rowsPerTurn, SnapshotKeys } from "../../../src/restore/snapshotKeys.ts";
+import { noProc } from "../../support/needs.ts";
 import { serverEntry } from "../../support/paths.ts";
 import { ownCtl } from "../testEnvironment.ts";
 
@@ -130,6 +132,39 @@ test("a failed export leaves an empty file empty", () => {
     execFileSync("sh", ["-c", '"$@" > "$0"', path, ...args], { stdio: "ignore" }),
   );
   assert.equal(readFileSync(path, "utf8"), "");
+});
+
+test("a signal ends an export whose reader has stopped", { skip: noProc }, async () => {
+  await client.put("stalled", "v".repeat(1_000_000));
+  const fifo = join(tempDir(), "fifo");
+  execFileSync("mkfifo", [fifo]);
+  await using pipe = await open(fifo, "r+");
+  const args = [serverEntry, "export", "--prefix=stalled", ...where];
+  const child = spawn(process.execPath, args, { stdio: ["ignore", pipe.fd, "ignore"] });
+  const exited = once(child, "exit");
+
+  await using reader = await open(fifo, "r");
+  await reader.read(new Uint8Array(1));
+  child.kill("SIGTERM");
+
+  assert.deepEqual(await exited, [null, "SIGTERM"]);
+  await client.delete("stalled");
+});
+
+test("an export ends although its signal has no effect, as for PID 1", async () => {
+  await using server = createServer().listen(0, "127.0.0.1");
+  await once(server, "listening");
+  const { port } = server.address() as AddressInfo;
+  const ignoreSignal = '--import=data:text/javascript,process.on("SIGTERM", () => {})';
+  const flags = [`--endpoints=127.0.0.1:${port}`, "--command-timeout=60s"];
+  const child = spawn(process.execPath, [ignoreSignal, serverEntry, "export", ...flags]);
+
+  const [socket] = await once(server, "connection");
+  child.kill("SIGTERM");
+  const [code] = await once(child, "exit");
+  socket.destroy();
+
+  assert.equal(code, 143);
 });
 
 test("an export that a signal ends is refused", async () => {
