@@ -213,11 +213,13 @@ async function ignoresProgress(
   const onEnd = (): void => {
     isSilent = false;
   };
-  watchUntil(channel, { ...probe, signal }, () => {}).then(onEnd, onEnd);
+  const watch = (): Promise<void> => watchUntil(channel, { ...probe, signal }, () => {});
+  retryTransient(watch, signal).then(onEnd, onEnd);
 
+  const read = (): Promise<unknown> => store.getAll(parsedRange.key, { countOnly: true, signal });
   for (let round = 0; round < probeRounds && isSilent; round++) {
     await pause(progressIntervalMs, signal);
-    await store.getAll(parsedRange.key, { countOnly: true, signal }).catch(onEnd);
+    await retryTransient(read, signal).catch(onEnd);
   }
   return isSilent;
 }
