@@ -156,7 +156,7 @@ export const commandDetails: Readonly<Record<string, readonly Detail[]>> = {
   ],
   lock: [
     "If the lock is lost while the command runs, the command receives SIGTERM, and except on Windows so do the processes that it has started. lock waits for the command, and then exits with 1. Otherwise, it exits with the command's code.",
-    "quorlet lock passes SIGTERM, SIGINT and SIGHUP on to the command, once each, unless the sender has signalled the command too. It then holds the lock until all processes of the command have ended, except daemons in their own session. Those that the command leaves running without a signal receive SIGTERM: at once if the signal has killed it, and otherwise after 5 s. Under the name etcdctl, no signal is passed on. After SIGKILL, the lock expires while the command continues.",
+    "quorlet lock passes SIGTERM, SIGINT and SIGHUP on to the command, once each, unless the command's whole process group has received them, which it detects with cat. Unless the command ignores the signal, lock then holds the lock until all processes of the command have ended, except daemons in their own session. Those that the command leaves running without a signal receive SIGTERM: at once if the signal has killed it, and otherwise after 5 s. Under the name etcdctl, no signal is passed on. After SIGKILL, the lock expires while the command continues.",
     "After a lost lock, the signal does not reach a daemon, which is a process whose parent has exited, as after setsid --fork or (program &). Nor does it reach the processes of other users, or those that a service starts for the command, as with docker run or systemd-run. The command must stop these itself.",
   ],
   probe: [
@@ -167,7 +167,7 @@ export const commandDetails: Readonly<Record<string, readonly Detail[]>> = {
     "--only-revision is the mod_revision of the unwanted write, and --to-revision is one less than that of the first. To list the writes since revision M, run: quorlet watch --prefix app/ --rev M -w json",
     "A key that has a lease, or had one at that revision, is skipped, because it can belong to a lock, an election or a service registration. Before you pass --include-leased, stop the programs that use such keys. A key whose lease has expired is restored without a lease, and never expires.",
     "A revert is not atomic. If another client writes a key meanwhile, that key is kept and the exit code is 1. Run the command again to restore such keys or to resume after an interruption; replace an age with the printed revision.",
-    "All changes are read before the first write, and held in memory with 32 more bytes each. If they exceed 1 GiB or half of the memory beyond 112 MiB, nothing is written: revert smaller prefixes.",
+    "All changes are read before the first write. If they exceed 1 GiB or fill 90% of the memory, nothing is written: revert smaller prefixes.",
   ],
   "snapshot save": [
     "The snapshot has every write that was acknowledged before the command began. That needs a member with a quorum, and the command fails if no endpoint has one. --allow-stale omits this check for a single endpoint, and so does the name etcdctl.",

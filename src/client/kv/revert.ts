@@ -16,7 +16,7 @@ import type { WatchEvent } from "../watch/watchEvent.ts";
 import { type HistorySource, replayEvents } from "./history.ts";
 import type { KeyRange } from "./requests.ts";
 import { KeyValue, type RangeResult, type TxnOpResult, type TxnResult } from "./results.ts";
-import { computeHeldBytesMax, estimateHeldBytes, RevertPlan, type Step } from "./revertPlan.ts";
+import { estimateHeldBytes, isMemoryShort, RevertPlan, type Step } from "./revertPlan.ts";
 import type { ScanOptions } from "./scan.ts";
 import type { PointInTime } from "./times.ts";
 import { compare, op } from "./txn.ts";
@@ -123,6 +123,9 @@ export interface RevertStore extends Pick<KeyStore, "get" | "txn"> {
 
 /** A store begins with revision 1, which has no changes. */
 const firstWrittenRevision = 2;
+const heldBytesMaxDefault = 1 << 30;
+/** The changes may grow by this much before the memory is checked again. */
+const allowanceBytes = 4 << 20;
 
 /** What a revert has to compare. */
 interface Target {
@@ -137,7 +140,7 @@ export async function revertRange(
   store: RevertStore,
   range: KeyRange,
   options: RevertOptions,
-  heldBytesMax = computeHeldBytesMax(),
+  heldBytesMax = heldBytesMaxDefault,
 ): Promise<RevertResult> {
   const revision = checkBound("revision", requiredInteger("revision", options.revision));
   const read = readOptionsOf(options);
@@ -169,7 +172,7 @@ export async function revertOneRevision(
     differences: withPresentPairs(changes, store.scan(range, read)),
     markOutdated: (plan) => markDeletedAgain(source, { range, undone, plan, read }),
   };
-  return await revert(store, target, options, computeHeldBytesMax());
+  return await revert(store, target, options, heldBytesMaxDefault);
 }
 
 const readOptionsOf = ({ signal }: WaitOptions): WriteContext["read"] =>
@@ -193,6 +196,7 @@ async function revert(
   const findLease = createLeaseFinder(store, read);
   const plan = new RevertPlan();
   let heldBytes = 0;
+  let allowedBytes = Math.min(heldBytesMax, allowanceBytes);
   for await (const { old, present, hasChangedSince } of target.differences) {
     const key = old?.key ?? present?.key;
     if (key === undefined) continue;
@@ -206,10 +210,13 @@ async function revert(
     // A key that stays as it is counts too, because the caller may keep a list.
     const isLeft = isSkipped || hasChangedSince;
     heldBytes += estimateHeldBytes(key, isLeft ? undefined : old?.value);
-    if (heldBytes > heldBytesMax) {
+    if (heldBytes > allowedBytes && !isMemoryShort()) {
+      allowedBytes = Math.min(heldBytesMax, heldBytes + allowanceBytes);
+    }
+    if (heldBytes > allowedBytes) {
       throw new CallError(
         StatusCode.resourceExhausted,
-        `more than ${heldBytesMax} bytes have changed since revision ${target.revision}, which is too much to hold in memory: revert smaller ranges`,
+        `more than ${allowedBytes} bytes have changed since revision ${target.revision}, which is too much to hold in memory: revert smaller ranges`,
         { reason: "refused", operation: "revert" },
       );
     }

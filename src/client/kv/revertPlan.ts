@@ -16,10 +16,8 @@ const txnBytesMax = 1 << 20;
 const txnOverheadBytes = 300;
 /** The overhead of a step in a plan. */
 const heldOverheadBytes = 32;
-const heldBytesMax = 1 << 30;
-const heldBytesMin = 4 << 20;
-/** Node.js and the responses need about this much. */
-const reservedBytes = 112 << 20;
+/** The rest of the memory is left for the next changes, and for writing them. */
+const usedShareMax = 0.9;
 /** The fields have a fixed order, so they need no numbers. */
 const anyTag = 8;
 
@@ -43,16 +41,16 @@ interface Part {
   readonly outdated: Uint8Array;
 }
 
-/** Leaves half of the remaining memory for garbage, and for what `onChange` keeps. */
-export function computeHeldBytesMax(): number {
+/** Measures the process, because the garbage beside a plan depends on the sizes of the values. */
+export function isMemoryShort(): boolean {
   const { process } = globalThis;
   const limits = [
     attempt(() => process.constrainedMemory()),
     attempt(() => process.getBuiltinModule("node:os").totalmem()),
   ];
   const memoryBytes = minOf(limits.map((limit) => limit || Number.POSITIVE_INFINITY));
-  const usableBytes = Math.floor((memoryBytes - reservedBytes) / 2);
-  return Math.max(heldBytesMin, Math.min(heldBytesMax, usableBytes));
+  const usedBytes = attempt(() => process.memoryUsage.rss()) ?? 0;
+  return usedBytes > memoryBytes * usedShareMax;
 }
 
 export const estimateHeldBytes = (key: Uint8Array, value = emptyBytes): number =>

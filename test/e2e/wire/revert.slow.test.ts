@@ -564,6 +564,22 @@ test("quorlet revert completes when its output is closed, and stops when interru
   client.close();
 });
 
+test("a revert is refused only if the memory is nearly full", async (t) => {
+  await using server = await Cluster.start({ members: 1 });
+  using client = connect(server.endpoints);
+  for (let i = 0; i < 10; i++) await client.put(`app/${i}`, new Uint8Array(1 << 20));
+  const revision = (await client.delete(range)).header.revision - 1;
+  t.mock.method(process, "constrainedMemory", () => 128 << 20);
+  let usedBytes = 120 << 20;
+  t.mock.method(process.memoryUsage, "rss", () => usedBytes);
+
+  await assert.rejects(client.revert(range, { revision }), { code: StatusCode.resourceExhausted });
+  assert.equal((await client.revert({ prefix: "app/0" }, { revision })).put, 1);
+
+  usedBytes = 100 << 20;
+  assert.equal((await client.revert(range, { revision })).put, 9);
+});
+
 test("quorlet revert keeps its changes outside the heap", async () => {
   await using server = await Cluster.start({ members: 1 });
   using client = connect(server.endpoints);
