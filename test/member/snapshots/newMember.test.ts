@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemberId } from "../../../src/base/brand.ts";
 import { frameKind } from "../../../src/member/peer/messageFrame.ts";
+import { stalledTicksMax } from "../../../src/member/snapshots/snapshotSender.ts";
 import { LocalCluster } from "../../support/localCluster.ts";
 import { addLearner, addVoter, change } from "../membership/changeSupport.ts";
 import { assertEqualStates, kindOf, put } from "../support.ts";
@@ -98,6 +99,15 @@ test("the next leader sends a snapshot to a new member whose transfer was interr
   cluster.start(id);
   catchUp(cluster);
   assert.ok(cluster.logOf(MemberId(4n)).firstIndex() > 1);
+});
+
+test("a new member receives the log if the transfer of its snapshot fails", () => {
+  const cluster = newCluster({ members: 3, mebibytes: 5 });
+  cluster.isLost = ({ bytes }) => frameKind(bytes) === "snapshotChunk";
+  addMember(cluster);
+
+  cluster.tick(stalledTicksMax + 60);
+  assertEqualStates(cluster);
 });
 
 test("a leader also counts the entries from before its restart", () => {

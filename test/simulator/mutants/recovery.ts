@@ -4,6 +4,7 @@ import {
   checkpointedLeases,
   crashesDuringSnapshot,
   damagedLogs,
+  frequentMembershipChanges,
   lagging,
   logRepairs,
   only,
@@ -44,7 +45,22 @@ const restartsBetweenWrites: Focus = {
   faults: { ...rollbacks.faults, gapUs: 300_000, weights: only({ crash: 1 }) },
 };
 
+/** Members are added while the leader's log is complete, but too long to send. */
+const additionsAfterLongLog: Focus = {
+  ...frequentMembershipChanges,
+  compactEntries: 0,
+  features: { stepRows: 4 },
+};
+
 const snapshots: readonly Mutant[] = [
+  {
+    name: "a new member receives neither a long log nor a snapshot",
+    trap: "own",
+    file: "src/raft/leader.ts",
+    find: "    sendSnapshot(core, peer);",
+    replace: "    if (prevTerm === undefined) sendSnapshot(core, peer);",
+    focus: additionsAfterLongLog,
+  },
   {
     name: "watchers are not bound to the state of a snapshot",
     trap: twoSnapshots,
