@@ -29,6 +29,8 @@ export const reclaimerId = MemberId(0x7265636c_61696d73n);
 /** The leases that one tick examines, and the most that it ends. */
 const examinedPerTickMax = 8_192;
 const reclaimedPerTickMax = 4_096;
+/** The leases that one tick examines if all were in use, since that can last indefinitely. */
+export const examinedPerTickMin = 512;
 /** With more data that is not applied, the leader waits for a later tick. */
 const unappliedBytesMax = 8 << 20;
 /** A lease that is not known to have had a key may still await its write for this long. */
@@ -51,6 +53,8 @@ export class LeaseReclaimer {
   readonly #parts: LeaseReclaimerParts;
   /** Continues over several ticks, from the oldest lease to the newest. */
   #cursor: Iterator<GrantedLease> | undefined;
+  /** The leases that were examined since the last unused one. */
+  #usedInRow = 0;
   #proposed: { readonly ids: ReadonlySet<LeaseId>; readonly index: LogIndex } | undefined;
 
   constructor(parts: LeaseReclaimerParts) {
@@ -76,9 +80,12 @@ export class LeaseReclaimer {
 
   #reclaim(): void {
     const { term, raft, state, requestTurn } = this.#parts;
+    const unused = this.#takeUnused();
+    if (unused.length === 0) return;
+
     const awaited = this.#findLeasesOfUnappliedPuts();
     if (awaited === undefined) return;
-    const ids = this.#takeUnused().filter((id) => !awaited.has(id));
+    const ids = unused.filter((id) => !awaited.has(id));
     if (ids.length === 0) return;
 
     const batch = new BatchBuilder();
@@ -95,8 +102,9 @@ export class LeaseReclaimer {
     const { lessor } = this.#parts.state;
     const ids: LeaseId[] = [];
     this.#cursor ??= lessor.all()[Symbol.iterator]();
+    const examinedMax = this.#usedInRow < lessor.count ? examinedPerTickMax : examinedPerTickMin;
 
-    for (let i = 0; i < examinedPerTickMax && ids.length < reclaimedPerTickMax; i++) {
+    for (let i = 0; i < examinedMax && ids.length < reclaimedPerTickMax; i++) {
       const next = this.#cursor.next();
       if (next.done) {
         this.#cursor = undefined;
@@ -104,9 +112,12 @@ export class LeaseReclaimer {
       }
 
       const { id } = next.value;
+      this.#usedInRow++;
       if (lessor.hasKeys(id) || !isDisposableId(id)) continue;
       if (lessor.hasHadKeys(id) || this.#parts.ageMs(next.value) >= awaitedWriteMs) ids.push(id);
     }
+
+    if (ids.length > 0) this.#usedInRow = 0;
     return ids;
   }
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LeaseId } from "../../../src/base/brand.ts";
 import { isDisposableId, toDisposableId } from "../../../src/member/leases/disposableIds.ts";
-import { awaitedWriteMs } from "../../../src/member/leases/leaseReclaimer.ts";
+import { awaitedWriteMs, examinedPerTickMin } from "../../../src/member/leases/leaseReclaimer.ts";
 import { Capacity } from "../../../src/member/store/capacity.ts";
 import { encodeTxnRequest } from "../../../src/protocol/proto/encodeRequests.ts";
 import type { TxnRequest } from "../../../src/protocol/proto/kv.ts";
@@ -87,6 +87,29 @@ test("only disposable leases end early, and only when their write has arrived or
 
   cluster.tick(awaitedWriteMs / tickMs);
   assert.deepEqual(leases(), new Set([second, ordinary]));
+});
+
+test("the leader examines few leases per tick while all are in use, but still finds others", (t) => {
+  const cluster = started();
+  const leader = cluster.leader();
+  const { lessor } = leader.internals.applier;
+  const count = 3 * examinedPerTickMin;
+  for (let id = 1; id <= count; id++) grant(leader, LeaseId(BigInt(id)), ttlSec);
+  cluster.tick(2);
+  nearLimit(t);
+  cluster.tick(1);
+
+  const hasKeys = t.mock.method(lessor, "hasKeys").mock;
+  cluster.tick(1);
+  assert.equal(hasKeys.callCount(), examinedPerTickMin);
+
+  grant(leader, first, ttlSec);
+  put(leader, "session", first);
+  put(leader, "session");
+  cluster.settle();
+  assert.equal(lessor.count, count + 1);
+  cluster.tick(5);
+  assert.equal(lessor.count, count);
 });
 
 test("a new leader continues to end the leases", (t) => {
