@@ -9,7 +9,7 @@ import type {
   RequestOp,
   TxnRequest,
 } from "../../protocol/proto/kv.ts";
-import { prefixEnd } from "./requests.ts";
+import { type KeyRange, parseKeyRange, prefixEnd } from "./requests.ts";
 
 interface Keys {
   readonly key: Uint8Array;
@@ -21,11 +21,17 @@ export interface FullKeyCompare extends Compare {
   readonly hasFullKey: true;
 }
 
+/** It is the first possible key, and etcd's mark for a range without an end. */
+const isZeroByte = (bytes: Uint8Array): boolean => bytes.length === 1 && bytes[0] === 0;
+
 export class KeyScope {
   readonly #prefix: Uint8Array;
+  /** Whether it is a namespace that adds nothing to the prefix of its parent. */
+  readonly #isEmptyNamespace: boolean;
 
-  constructor(prefix: Uint8Array) {
+  constructor(prefix: Uint8Array, isEmptyNamespace = false) {
     this.#prefix = prefix;
+    this.#isEmptyNamespace = isEmptyNamespace;
   }
 
   get isWhole(): boolean {
@@ -39,7 +45,22 @@ export class KeyScope {
 
   /** Copies the prefix, which may be a part of a larger buffer. */
   within(prefix: Uint8Array): KeyScope {
-    return new KeyScope(joinBytes([this.#prefix, prefix]));
+    return new KeyScope(joinBytes([this.#prefix, prefix]), prefix.length === 0);
+  }
+
+  /**
+   * Checks the range of a deletion or a revert. An empty namespace usually comes from a variable
+   * that was not set, and all its keys are those of its parent.
+   * @throws {TypeError}
+   */
+  checkDeletedRange(range: KeyRange): void {
+    if (!this.#isEmptyNamespace) return;
+
+    const { key, rangeEnd } = parseKeyRange(range);
+    if (!isZeroByte(rangeEnd) || !(key.length === 0 || isZeroByte(key))) return;
+    throw new TypeError(
+      'a namespace must not be empty if all its keys are deleted or reverted; received ""',
+    );
   }
 
   key(key: Uint8Array): Uint8Array {
@@ -54,8 +75,7 @@ export class KeyScope {
     const { key, rangeEnd } = request;
     if (this.isWhole || (key.length === 0 && rangeEnd.length === 0)) return request;
 
-    const isOpen = rangeEnd.length === 1 && rangeEnd[0] === 0;
-    const end = isOpen ? prefixEnd(this.#prefix) : this.key(rangeEnd);
+    const end = isZeroByte(rangeEnd) ? prefixEnd(this.#prefix) : this.key(rangeEnd);
     return { ...request, key: this.key(key), rangeEnd: rangeEnd.length === 0 ? rangeEnd : end };
   }
 

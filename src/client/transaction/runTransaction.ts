@@ -17,6 +17,7 @@ import {
 } from "../connection/retry.ts";
 import type { Duration } from "../duration.ts";
 import { requireFunction } from "../helpers/backgroundTask.ts";
+import type { KeyScope } from "../kv/keyScope.ts";
 import { quoteKey } from "../kv/requests.ts";
 import type { TxnResult } from "../kv/results.ts";
 import { writeWithTtl } from "../kv/ttl.ts";
@@ -51,6 +52,7 @@ export const transactionOptions: OptionsOf<TransactionOptions> = {
 
 export interface TransactionParts {
   readonly store: Pick<KeyStore, "getAll" | "txn">;
+  readonly scope: KeyScope;
   readonly channel: Channel;
   readonly call: CallName;
 }
@@ -73,7 +75,7 @@ export async function runTransaction<T>(
   return await withTimeout(limits, async (wait) => {
     const signal = wait.signal as AbortSignal;
     for (const backoff = new Backoff(); !signal.aborted; await pause(backoff.failed(), signal)) {
-      const transaction = new Transaction(parts.store, signal);
+      const transaction = new Transaction(parts.store, parts.scope, signal);
       try {
         const outcome = await runOnce(transaction, run);
         runs.onRun(transaction);

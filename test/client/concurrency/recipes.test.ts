@@ -198,3 +198,38 @@ test("a deletion of all keys must say so", async () => {
   assert.equal((await space.delete({ from: "", to: "a" })).deleted, 0);
   assert.equal((await space.delete({ all: true })).deleted, 1);
 });
+
+test("an empty namespace cannot delete or revert all keys of its parent", async () => {
+  const parent = client.namespace("parent/");
+  const revision = await readRevision();
+  await parent.put("k", "v");
+
+  const all = { all: true } as const;
+  const error = { name: "TypeError", message: /namespace must not be empty/ };
+  for (const space of [client.namespace(""), parent.namespace(new Uint8Array())]) {
+    await assert.rejects(space.delete(all), error);
+    await assert.rejects(space.revert(all, { revision }), error);
+    assert.throws(() => space.txn().else(op.delete(all)), error);
+
+    // The commit would split this deletion at the key of the put.
+    const replaceAll = space.transaction((tx) => {
+      tx.delete(all);
+      tx.put("new", "v");
+    });
+    await assert.rejects(replaceAll, error);
+  }
+  assert.equal((await parent.getAll(all)).count, 1);
+});
+
+test("an empty namespace permits all other deletions and reverts", async () => {
+  const space = client.namespace("optional/").namespace("");
+  const revision = await readRevision();
+  for (const key of ["a/1", "b/1", "c/1", "d/1"]) await space.put(key, "v");
+
+  await space.revert({ all: true }, { revision, dryRun: true });
+  await space.revert({ all: true }, { onlyRevision: await readRevision() });
+  assert.equal((await space.delete({ from: "c" })).deleted, 1);
+  assert.equal((await space.delete({ prefix: "b/" })).deleted, 1);
+  assert.equal((await space.namespace("a/").delete({ all: true })).deleted, 1);
+  assert.equal((await space.getAll({ all: true })).count, 0);
+});
