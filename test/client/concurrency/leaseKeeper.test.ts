@@ -166,6 +166,8 @@ class FakeChannel implements Channel {
   delayMs = 0;
   /** The `delayMs` of new bypasses. */
   bypassDelayMs = 0;
+  /** The number of keep-alives that the member can handle in each call of `respond`. */
+  responsesMax = Number.POSITIVE_INFINITY;
   keepAliveCount = 0;
   /** Whether the program's own traffic delays responses: by `delayMs`, or else until it ends. */
   isCongested = false;
@@ -212,7 +214,8 @@ class FakeChannel implements Channel {
     if (this.isCongested && this.delayMs === 0) return;
 
     const due = this.#unanswered.filter(({ sentMs }) => sentMs + this.delayMs <= realTime.nowMs());
-    for (const { respond } of this.#unanswered.splice(0, due.length)) respond();
+    const count = Math.min(due.length, this.responsesMax);
+    for (const { respond } of this.#unanswered.splice(0, count)) respond();
   }
 
   close(): void {
@@ -384,6 +387,39 @@ test("after a sleep, a lease is lost if its renewal gets no response in 5 s", as
   assert.equal(lost.aborted, false);
   runUntil(6_000);
   assert.equal(lost.aborted, true);
+});
+
+/** Starts a keeper whose member needs 10 s to renew all its leases. */
+async function holdMany(t: TestContext) {
+  const { channel, runUntil, keeper, lost } = await hold(t, 300);
+  const signals = [lost];
+  while (signals.length < 100) signals.push((await keeper.grant({ ttl: 300 })).lost);
+  channel.responsesMax = 1;
+
+  const countLost = (): number => signals.filter(({ aborted }) => aborted).length;
+  return { channel, runUntil, countLost };
+}
+
+test("after a jump, no lease is lost while it waits behind successful renewals", async (t) => {
+  const { channel, runUntil, countLost } = await holdMany(t);
+  jumpClock(t, hourMs);
+
+  runUntil(5_000);
+  assert.equal(channel.keepAliveCount, 100, "no keep-alive is repeated early");
+  runUntil(30_000);
+  assert.equal(countLost(), 0);
+});
+
+test("after a jump, the waiting leases are lost 5 s after the last renewal", async (t) => {
+  const { channel, runUntil, countLost } = await holdMany(t);
+  jumpClock(t, hourMs);
+  runUntil(7_900);
+  channel.delayMs = never;
+
+  runUntil(12_800);
+  assert.equal(countLost(), 0);
+  runUntil(12_900);
+  assert.equal(countLost(), 30);
 });
 
 test("a short sleep shortens a lease only by its duration", async (t) => {
