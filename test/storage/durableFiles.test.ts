@@ -154,6 +154,30 @@ onEachEngine(
   },
 );
 
+onEachEngine("the last syncs of a defragmentation do not block the thread", async (engine, t) => {
+  const backend = openLmdbBackend(backendOptions(join(tempDir(), "store"), { engine }));
+  t.after(() => backend.close());
+  const incoming = backend.begin();
+  await finished((done) => incoming.finish({ index: LogIndex(9), term: Term(2) }, done));
+
+  const blocking = t.mock.method(fs, "fsyncSync");
+  const background = t.mock.method(fs, "fsync");
+  const firstSync = new Promise<fs.NoParamCallback>((resolve) => {
+    const hold = (_fd: number, done: fs.NoParamCallback): void => resolve(done);
+    background.mock.mockImplementationOnce(hold as typeof fs.fsync);
+  });
+  const replaced = finished((done) => incoming.replace(done));
+  const endSync = await Promise.race([firstSync, replaced]);
+  assert.equal(blocking.mock.callCount(), 0);
+  assert.ok(endSync, "the replacement waits for the sync");
+
+  // The log must not be shortened for a file whose name is not durable.
+  const isSynced = new Promise((resolve) => backend.sync(resolve));
+  endSync(Object.assign(new Error("EIO"), { code: "EIO" }));
+  await assert.rejects(replaced, /EIO/);
+  assert.equal(await isSynced, false);
+});
+
 test("a restored and a defragmented data directory are durable", async (t) => {
   const root = tempDir();
   const file = join(tempDir(), "backup");

@@ -130,9 +130,14 @@ export function currentStoreFile({ directory, logBase }: StoreLocation): StoreFi
 export function replaceStoreFile(incoming: string, directory: string): void {
   const created = fs.mkdirSync(directory, { recursive: true, mode: 0o700 });
   if (created !== undefined) syncDirectory(path.dirname(directory));
-  fs.renameSync(path.join(incoming, dataName), path.join(directory, dataName));
+  renameStoreFile(incoming, directory);
   syncDirectory(directory);
   syncDirectory(incoming);
+}
+
+/** The caller must sync both directories. */
+export function renameStoreFile(incoming: string, directory: string): void {
+  fs.renameSync(path.join(incoming, dataName), path.join(directory, dataName));
 }
 
 /** Directories beside the store's, in ascending order of their numbers. */
