@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { MemberId } from "../../../src/base/brand.ts";
 import { errNoSpace } from "../../../src/base/errors.ts";
 import { logTexts } from "../../../src/member/logTexts.ts";
+import { defaultMemberSettings } from "../../../src/member/settings.ts";
 import { compact, put, remove } from "../support.ts";
 import { disksOf, kib, SizedCluster } from "./sizedDisks.ts";
 
@@ -46,6 +47,18 @@ test("members that share a disk keep a reserve for each of them", () => {
   const sized = new SizedCluster([disk, disk, disk]);
   assert.ok(sized.writeUpTo(300) < 300);
   assert.ok(sized.freeBytes(m1) >= 2.5 * 48 * kib, `${sized.freeBytes(m1)} bytes are free`);
+});
+
+test("a log of small entries is shortened before it takes the disk to its reserve", () => {
+  const compaction = { ...defaultMemberSettings.compaction, catchUpEntries: 4 };
+  const findFirstIndex = (sizeKib: number): number => {
+    const sized = new SizedCluster(disksOf(sizeKib), { compaction });
+    for (let i = 0; i < 30; i++) assert.equal(sized.finish(put(sized.leader, "k", "")), "put");
+    return sized.cluster.logOf(m1).firstIndex();
+  };
+
+  assert.equal(findFirstIndex(120), 1, "a peer that was away needs no snapshot");
+  assert.ok(findFirstIndex(70) > 10);
 });
 
 test("a disk without a size has no limit, and an idle member does not measure", () => {
