@@ -9,6 +9,8 @@ export interface LogDisk {
    * Only `sync` then reports durability and errors, and it waits for every outstanding `syncNow`.
    */
   readonly isBackground?: boolean;
+  /** A limit on the size of segments, for a disk that is too small for those of the usual size. */
+  readonly segmentBytesMax?: number;
   /** Makes `isBackground` true for good. */
   runInBackground?(log: Log): void;
   /** Names of the files that `create` made and `remove` has not removed, in any order. */

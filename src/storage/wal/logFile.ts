@@ -374,7 +374,8 @@ export class LogFile {
 
   #nextBytes(): number {
     const doubled = Math.max(firstSegmentBytes, this.#active.file.bytes * 2);
-    return Math.min(this.#options.segmentBytesMax, doubled);
+    const { disk, segmentBytesMax } = this.#options;
+    return Math.min(segmentBytesMax, disk.segmentBytesMax ?? Infinity, doubled);
   }
 
   // Prepare the next segment early, to have it ready under load and to notice a full disk in time.
