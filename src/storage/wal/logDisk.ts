@@ -11,8 +11,8 @@ export interface LogDisk {
   readonly isBackground?: boolean;
   /** A limit on the size of segments, for a disk that is too small for those of the usual size. */
   readonly segmentBytesMax?: number;
-  /** Makes `isBackground` true for good. */
-  runInBackground?(log: Log): void;
+  /** Called before each write. A slow disk works in the background. */
+  setSlow?(isSlow: boolean, log: Log): void;
   /** Names of the files that `create` made and `remove` has not removed, in any order. */
   list(): readonly string[];
   /** @throws {Error} if the file cannot be read. */

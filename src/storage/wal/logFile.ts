@@ -22,8 +22,11 @@ import { type SyncChoice, SyncMode } from "./syncMode.ts";
 export const firstSegmentBytes = 4 * 1024 * 1024;
 /** Saves that may wait for a sync on the pool; one more blocks until the disk has caught up. */
 export const syncWaitersMax = 1024;
-/** After so many syncs of this duration in a row, no operation may block the thread any more. */
-const lastingSlowness = { syncs: 3, syncMs: 250 };
+/**
+ * After `syncs` of this duration in a row, no operation may block the thread, until `recoverySyncs`
+ * in a row were faster.
+ */
+export const lastingSlowness = { syncs: 3, syncMs: 250, recoverySyncs: 256 };
 
 /** etcd's threshold for a warning. */
 const slowSyncMs = 1_000;
@@ -65,6 +68,8 @@ export class LogFile {
   readonly #options: LogFileOptions;
   readonly #mode: SyncMode;
   #slowSyncsInRow = 0;
+  #fastSyncsInRow = 0;
+  #isSlow = false;
   readonly #fill: FillPolicy;
 
   /** The segments in ascending order; the last one is active. */
@@ -144,7 +149,10 @@ export class LogFile {
 
     batch.finish({ number: this.#nextBatchNumber, synced: this.#syncedBatchNumber, summary });
     const offset = this.#offset;
-    const { clock, counters } = this.#options;
+    const { clock, counters, disk, log } = this.#options;
+    // On a slow disk, a change of segments would delay reads and renewals by several syncs.
+    disk.setSlow?.(this.#isSlow, log);
+
     const startMs = clock.nowMs();
     const zeroBytes = this.#fill.onAppend(offset, batch.length, this.#isSyncing);
 
@@ -228,11 +236,7 @@ export class LogFile {
   sync(done: Done): boolean {
     if (this.#fault) return this.#reject(done);
 
-    // A change of segments would otherwise delay reads and renewals by several such syncs.
-    const { disk, log } = this.#options;
-    if (this.#slowSyncsInRow >= lastingSlowness.syncs) disk.runInBackground?.(log);
-
-    const mayBlock = disk.isBackground !== true;
+    const mayBlock = this.#options.disk.isBackground !== true;
     if (this.#isSyncing) {
       this.#wait(done);
       if (mayBlock && this.#waiters.length >= syncWaitersMax) this.syncNow();
@@ -333,11 +337,18 @@ export class LogFile {
   #observeSync(startMs: number): void {
     const { clock, counters } = this.#options;
     const tookMs = clock.nowMs() - startMs;
-    this.#slowSyncsInRow = tookMs >= lastingSlowness.syncMs ? this.#slowSyncsInRow + 1 : 0;
+    this.#trackSlowness(tookMs >= lastingSlowness.syncMs);
     if (counters === undefined) return;
 
     counters.syncSec.observe(tookMs / 1000);
     if (tookMs > slowSyncMs) this.#logSlowSync(tookMs);
+  }
+
+  #trackSlowness(wasSlow: boolean): void {
+    this.#slowSyncsInRow = wasSlow ? this.#slowSyncsInRow + 1 : 0;
+    this.#fastSyncsInRow = wasSlow ? 0 : this.#fastSyncsInRow + 1;
+    if (this.#slowSyncsInRow >= lastingSlowness.syncs) this.#isSlow = true;
+    if (this.#fastSyncsInRow >= lastingSlowness.recoverySyncs) this.#isSlow = false;
   }
 
   #logSlowSync(tookMs: number): void {

@@ -23,6 +23,10 @@ export class RemovalQueue {
     this.#remove = remove;
   }
 
+  get isIdle(): boolean {
+    return this.#names.length === 0;
+  }
+
   add(name: string): void {
     this.#names.push(name);
     if (this.#names.length === 1) this.#running = this.#run();

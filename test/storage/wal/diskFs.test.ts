@@ -10,6 +10,7 @@ import { silentLog } from "../../../src/base/ports.ts";
 import { systemClock } from "../../../src/base/system.ts";
 import { FsLogDisk } from "../../../src/storage/wal/diskFs.ts";
 import { LogFault } from "../../../src/storage/wal/log.ts";
+import { lastingSlowness } from "../../../src/storage/wal/logFile.ts";
 import { type DiskRaftLog, openRaftLog } from "../../../src/storage/wal/raftLog.ts";
 import { contentsOf, entries, entry, options, recordingLog } from "./logFixture.ts";
 
@@ -151,7 +152,7 @@ function mountSmallDisk(t: TestContext): string | undefined {
   const mount = freshPath();
   fs.mkdirSync(mount);
   try {
-    execFileSync("mount", ["-t", "tmpfs", "-o", "size=9m", "tmpfs", mount], { stdio: "ignore" });
+    execFileSync("mount", ["-t", "tmpfs", "-o", "size=7m", "tmpfs", mount], { stdio: "ignore" });
   } catch {
     t.skip("may not mount a tmpfs");
     return undefined;
@@ -233,7 +234,7 @@ test("the segments of a log stay short on a small volume", async (t) => {
   }
 });
 
-test("a log moves to the background on a slow disk, but not after single stalls", async () => {
+test("a log is in the background while its disk is slow, but not after single stalls", async () => {
   const disk = new FsLogDisk(freshPath());
   let nowMs = 0;
   let stepMs = 0;
@@ -251,8 +252,28 @@ test("a log moves to the background on a slow disk, but not after single stalls"
 
   await saveWithSyncs([1_000, 1_000, 1_000, 0]);
   assert.equal(disk.isBackground, true);
+
+  await saveWithSyncs(new Array<number>(lastingSlowness.recoverySyncs).fill(0));
+  assert.equal(disk.isBackground, false);
   log.close();
   await disk.settled();
+});
+
+test("a disk leaves the background only when it is idle, and never that of a member with peers", async () => {
+  const disk = new FsLogDisk(freshPath());
+  disk.setSlow(true, silentLog);
+  const file = disk.create("segment", new Uint8Array(512), 4_096);
+  disk.setSlow(false, silentLog);
+  assert.equal(disk.isBackground, true);
+
+  file.close();
+  await disk.settled();
+  disk.setSlow(false, silentLog);
+  assert.equal(disk.isBackground, false);
+
+  disk.runInBackground(silentLog);
+  disk.setSlow(false, silentLog);
+  assert.equal(disk.isBackground, true);
 });
 
 function backgroundLog(directory: string): { disk: FsLogDisk; log: DiskRaftLog } {
