@@ -16,6 +16,7 @@ import {
   type SpaceLimitName,
 } from "./spaceLimits.ts";
 import type { StoreSpace } from "./storeMaintenance.ts";
+import { trickleBytesMax } from "./trickle.ts";
 
 /** A row can leave more than half of its pages unused. */
 const paddingPerByteMax = 2;
@@ -31,6 +32,10 @@ interface SpaceParts {
   readonly memory: MemoryAlarm;
   readonly disk: DiskLimit;
 }
+
+/** A disk may be short of space for years, so it counts only if postponed changes could fill it. */
+const isAffectedByTrickle = ({ name, bytes, usedBytes }: SpaceLimit): boolean =>
+  name !== "disk" || bytes - usedBytes < (1 + paddingPerByteMax) * trickleBytesMax;
 
 export class Space implements StoreSpace {
   readonly #context: MemberContext;
@@ -100,14 +105,15 @@ export class Space implements StoreSpace {
 
   /** Whether history takes space that is needed. */
   get isShort(): boolean {
-    return this.#isShortWith(0);
+    return this.#isShortWith(0, this.#listLimits(this.#parts.disk));
   }
 
   /** The result is cached: the writer asks in every turn, and there may be thousands of prefixes. */
   get mayBeShort(): boolean {
     const { applied, unflushedBytes } = this.#context.state.current;
     if (applied !== this.#lastCheck.applied) {
-      const mayBeShort = this.#isShortWith(paddingPerByteMax * unflushedBytes);
+      const limits = this.#listLimits(this.#parts.disk).filter(isAffectedByTrickle);
+      const mayBeShort = this.#isShortWith(paddingPerByteMax * unflushedBytes, limits);
       this.#lastCheck = { applied, mayBeShort };
     }
     return this.#lastCheck.mayBeShort;
@@ -163,12 +169,10 @@ export class Space implements StoreSpace {
   }
 
   /** @param paddingBytes what the store may grow by, beyond the size of the applied changes. */
-  #isShortWith(paddingBytes: number): boolean {
+  #isShortWith(paddingBytes: number, limits: readonly SpaceLimit[]): boolean {
     if (this.isExhausted || this.#context.state.current.store.quotas.all.some(isPrefixShort)) {
       return true;
     }
-    return this.#listLimits(this.#parts.disk).some((limit) =>
-      isShort(limit, limit.name === "index" ? 0 : paddingBytes),
-    );
+    return limits.some((limit) => isShort(limit, limit.name === "index" ? 0 : paddingBytes));
   }
 }

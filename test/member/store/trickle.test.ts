@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { MemberId } from "../../../src/base/brand.ts";
 import { silentLog } from "../../../src/base/ports.ts";
 import type { Member } from "../../../src/member/member.ts";
+import type { DiskPort } from "../../../src/member/ports.ts";
 import { trickleBatches, trickleBytesMax } from "../../../src/member/store/trickle.ts";
 import {
   AlarmAction,
@@ -95,6 +96,25 @@ test("no commit is postponed near the quota", () => {
   const fixture = new Fixture({ quota: { bytes: 100 * valueBytes } });
   fixture.write(40);
 
+  assert.equal(fixture.write(5), 5);
+});
+
+test("commits are postponed on a nearly full disk, but not just before its reserve", () => {
+  let freeBytes = 1 << 30;
+  let diskCount = 0;
+  const diskOf = (): DiskPort => ({
+    id: diskCount++,
+    measure: (done) => done({ storeBytes: freeBytes, logBytes: freeBytes }),
+  });
+  const fixture = new Fixture({ diskOf, thresholds: { diskScale: { bytes: 1 / 1_024, time: 1 } } });
+  for (let i = 0; i < 8; i++) fixture.write(1, 400_000);
+
+  freeBytes = 600_000;
+  fixture.write(trickleBatches);
+  assert.equal(fixture.write(20), 2);
+
+  freeBytes = 300_000;
+  fixture.write(5);
   assert.equal(fixture.write(5), 5);
 });
 
