@@ -39,7 +39,7 @@ export class AutoDefragment {
   #denseBytes = 0;
   #limits = { version: -1, bytes: 0 };
   #isRunning = false;
-  #retry = { atMs: Number.NEGATIVE_INFINITY, belowBytes: 0 };
+  #retry = { atMs: Number.NEGATIVE_INFINITY, belowBytes: 0, wasOptional: false };
 
   constructor(context: MemberContext, parts: AutoDefragmentParts) {
     const { state } = context;
@@ -64,10 +64,12 @@ export class AutoDefragment {
 
     const emptyBytes = emptyBytesPerRowMax * (store.counters.compactedRows - this.#denseRows);
     const isSparse = this.#sparseStore.check(emptyBytes);
-    const { atMs, belowBytes } = this.#retry;
-    if (ports.clock.nowMs() < atMs && disk.size.inUseBytes >= belowBytes) return;
+    const { atMs, belowBytes, wasOptional } = this.#retry;
+    const hasFailed = ports.clock.nowMs() < atMs && disk.size.inUseBytes >= belowBytes;
+    // An optional run gives way to a download, which one for the quota may interrupt.
+    if (hasFailed && !wasOptional) return;
 
-    if (isSparse && !this.#isRunning) {
+    if (isSparse && !hasFailed && !this.#isRunning) {
       const { allocatedBytes: size, inUseBytes: used } = disk.size;
       const isOptional = !disk.isReached;
       this.#start(logTexts.freeSpaceDefragmentation, { used, size }, { isOptional });
@@ -115,7 +117,7 @@ export class AutoDefragment {
       onRejected: () => {
         this.#isRunning = false;
         const belowBytes = retryShare * this.#parts.disk.size.inUseBytes;
-        this.#retry = { atMs: ports.clock.nowMs() + retryMs, belowBytes };
+        this.#retry = { atMs: ports.clock.nowMs() + retryMs, belowBytes, wasOptional: isOptional };
       },
     };
     this.#parts.defragment.add(completion, { isAutomatic: true, isOptional });

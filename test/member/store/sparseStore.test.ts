@@ -77,6 +77,20 @@ test("a failed defragmentation is repeated early only if the store has shrunk", 
   assert.ok(sized.freeBytes(sized.leader.id) > 280 * kib);
 });
 
+test("a failed attempt to return free space does not delay a defragmentation for the quota", (t) => {
+  const sized = new SizedCluster(disksOf(9_000), { quota: { bytes: 400 * kib } });
+  const rejectOnce: Defragment["add"] = (completion) => completion.onRejected(errNoSpace);
+  t.mock.method(Defragment.prototype, "add", rejectOnce, { times: 1 });
+  sized.set("retention-min", "1h");
+
+  writeAndCompact(sized, 50);
+  sized.cluster.tick(hourTicks + 20);
+  assert.equal(startTimes(sized).length, 1);
+
+  sized.writeUpTo(95);
+  assert.notDeepEqual(sized.findTimes(logTexts.automaticDefragmentation), []);
+});
+
 test("returning free space does not interrupt a slow download, and is repeated after it", () => {
   const sized = new SizedCluster(disksOf(90_000));
   const { cluster, leader } = sized;

@@ -67,7 +67,7 @@ export const spaceMutants: readonly Mutant[] = [
     name: "space: a member keeps the free pages of its store",
     trap,
     file: "src/member/store/autoDefragment.ts",
-    find: "if (isSparse && !this.#isRunning) {",
+    find: "if (isSparse && !hasFailed && !this.#isRunning) {",
     replace: "if (false) {",
   },
 ];
