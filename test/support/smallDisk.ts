@@ -15,10 +15,12 @@ const run = (command: string, ...args: string[]): unknown =>
 export class SmallDisk {
   readonly path: string;
   readonly #filler: string;
+  readonly #lastFiller: string;
 
   private constructor(mount: string) {
     this.path = mount;
     this.#filler = path.join(mount, "filler");
+    this.#lastFiller = path.join(mount, "last-filler");
   }
 
   /** @returns undefined if the test is skipped. */
@@ -55,11 +57,16 @@ export class SmallDisk {
     fs.ftruncateSync(fd, fs.fstatSync(fd).size - leftBytes);
     fs.fsyncSync(fd);
     fs.closeSync(fd);
+
+    // On ext4, a last block can remain that only another file can take.
+    if (leftBytes > 0) return;
+    attempt(() => fs.appendFileSync(this.#lastFiller, Buffer.alloc(4096), { flush: true }));
   }
 
   /** Undoes `fill`. */
   free(): void {
     fs.truncateSync(this.#filler);
+    fs.rmSync(this.#lastFiller, { force: true });
     run("sync", "-f", this.path);
   }
 }
