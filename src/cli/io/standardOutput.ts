@@ -1,12 +1,13 @@
 // Standard output of the process. Most commands print once, and opening Node's stream for that
 // would take a tenth of their own time.
-import { writeSync } from "node:fs";
+import { fstatSync, writeSync } from "node:fs";
 import { attempt } from "../../base/attempt.ts";
 
 export class StandardOutput {
   #stream: NodeJS.WriteStream | undefined;
   /** The console of Windows needs the stream, which converts UTF-8. */
   #isDirect = process.platform !== "win32";
+  #isFile: boolean | undefined;
 
   get isTerminal(): boolean {
     return this.#opened().isTTY === true;
@@ -19,7 +20,7 @@ export class StandardOutput {
 
   write(output: string | Uint8Array): void {
     const bytes = typeof output === "string" ? Buffer.from(output) : output;
-    const written = this.#isDirect ? tryWrite(bytes) : 0;
+    const written = this.#isDirect || this.#leadsToFile() ? tryWrite(bytes) : 0;
     this.#isDirect = false;
     if (written < bytes.length) this.#opened().write(bytes.subarray(written));
   }
@@ -29,6 +30,12 @@ export class StandardOutput {
     if (this.#stream === undefined) done();
     // After a failure, the error listener sets the exit code.
     else this.#stream.write("", () => setImmediate(done));
+  }
+
+  /** The stream reports no error if a full disk takes only a part of a write. */
+  #leadsToFile(): boolean {
+    this.#isFile ??= attempt(() => fstatSync(1).isFile()) ?? false;
+    return this.#isFile;
   }
 
   #opened(): NodeJS.WriteStream {
@@ -42,5 +49,5 @@ export class StandardOutput {
   }
 }
 
-/** @returns the bytes written. The stream deals with a pipe that is full or closed. */
+/** @returns the bytes written. The stream deals with a full disk, and a full or closed pipe. */
 const tryWrite = (bytes: Uint8Array): number => attempt(() => writeSync(1, bytes)) ?? 0;

@@ -134,6 +134,21 @@ test("a failed export leaves an empty file empty", () => {
   assert.equal(readFileSync(path, "utf8"), "");
 });
 
+test("an export fails if its file takes only a part of the last write", async () => {
+  await client.put("long", "v".repeat(20_000));
+  const path = join(tempDir(), "keys.jsonl");
+  const args = [process.execPath, serverEntry, "export", "--prefix=long", ...where];
+  // The limit shortens a write as a full disk does.
+  const script = 'trap "" XFSZ; ulimit -f 8; exec "$@" > "$0"';
+  const child = spawn("sh", ["-c", script, path, ...args], { stdio: ["ignore", "ignore", "pipe"] });
+
+  const [stderr, [code]] = await Promise.all([streamText(child.stderr), once(child, "exit")]);
+
+  assert.equal(code, 1);
+  assert.match(stderr, /cannot write the output/);
+  await client.delete("long");
+});
+
 test("a signal ends an export whose reader has stopped", { skip: noProc }, async () => {
   await client.put("stalled", "v".repeat(1_000_000));
   const fifo = join(tempDir(), "fifo");
