@@ -1,7 +1,7 @@
 // CPU time, memory and disk writes from /proc and /sys. On systems without them, all figures are 0.
 
 import { readFileSync } from "node:fs";
-import { anonymousBytes } from "../../src/base/system.ts";
+import { anonymousBytes } from "../../src/base/anonymousBytes.ts";
 import { bytesWrittenTo } from "./disk.ts";
 
 export interface ServerUsage {

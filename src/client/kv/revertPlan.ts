@@ -1,5 +1,6 @@
 // The writes of a revert, in the order of their keys and divided into transactions. They are kept
 // encoded and outside the JavaScript heap, because objects would take many times their size.
+import { anonymousBytes } from "../../base/anonymousBytes.ts";
 import { attempt } from "../../base/attempt.ts";
 import type { LeaseId } from "../../base/brand.ts";
 import { compareBytes, copyBytes, emptyBytes, equalBytes } from "../../base/bytes.ts";
@@ -18,6 +19,8 @@ const txnOverheadBytes = 300;
 const heldOverheadBytes = 32;
 /** The rest of the memory is left for the next changes, and for writing them. */
 const usedShareMax = 0.9;
+/** The code of Node.js must stay in memory. Other mapped files, such as a store, need not. */
+const mappedBytesMin = 32 << 20;
 /** The fields have a fixed order, so they need no numbers. */
 const anyTag = 8;
 
@@ -49,8 +52,11 @@ export function isMemoryShort(): boolean {
     attempt(() => process.getBuiltinModule("node:os").totalmem()),
   ];
   const memoryBytes = minOf(limits.map((limit) => limit || Number.POSITIVE_INFINITY));
-  const usedBytes = attempt(() => process.memoryUsage.rss()) ?? 0;
-  return usedBytes > memoryBytes * usedShareMax;
+  const usedBytesMax = memoryBytes * usedShareMax;
+  const residentBytes = attempt(() => process.memoryUsage.rss()) ?? 0;
+  if (residentBytes <= usedBytesMax) return false;
+
+  return (anonymousBytes() || residentBytes) + mappedBytesMin > usedBytesMax;
 }
 
 export const estimateHeldBytes = (key: Uint8Array, value = emptyBytes): number =>

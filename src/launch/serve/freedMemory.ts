@@ -1,13 +1,13 @@
 // Decides when a server process returns freed memory to the system. glibc keeps all that lies
 // between blocks in use, which is hundreds of megabytes after a flood of large requests.
 
+import { anonymousBytes } from "../../base/anonymousBytes.ts";
 import { errorMessage } from "../../base/builtins.ts";
 import {
   type AllocatorTrim,
   keepFreedMemory,
   loadAllocatorTrim,
 } from "../../base/memory/allocator.ts";
-import { anonymousBytes } from "../../base/system.ts";
 import { computeMemoryBudget } from "../../server/host/memory/memoryLimit.ts";
 
 const checkEveryMs = 5_000;

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { once } from "node:events";
+import fs from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
 import { test } from "node:test";
 import { promisify } from "node:util";
@@ -570,13 +571,23 @@ test("a revert is refused only if the memory is nearly full", async (t) => {
   for (let i = 0; i < 10; i++) await client.put(`app/${i}`, new Uint8Array(1 << 20));
   const revision = (await client.delete(range)).header.revision - 1;
   t.mock.method(process, "constrainedMemory", () => 128 << 20);
-  let usedBytes = 120 << 20;
-  t.mock.method(process.memoryUsage, "rss", () => usedBytes);
+  let used = { anonymousMiB: 90, mappedMiB: 30 };
+  t.mock.method(process.memoryUsage, "rss", () => (used.anonymousMiB + used.mappedMiB) << 20);
+  const { readFileSync } = fs;
+  t.mock.method(fs, "readFileSync", (...args: Parameters<typeof readFileSync>) =>
+    args[0] === "/proc/self/status"
+      ? `RssAnon: ${used.anonymousMiB << 10} kB`
+      : readFileSync(...args),
+  );
 
   await assert.rejects(client.revert(range, { revision }), { code: StatusCode.resourceExhausted });
   assert.equal((await client.revert({ prefix: "app/0" }, { revision })).put, 1);
 
-  usedBytes = 100 << 20;
+  used = { anonymousMiB: 90, mappedMiB: 10 };
+  assert.equal((await client.revert(range, { revision, dryRun: true })).put, 9);
+
+  // The program runs a member, whose store is mapped.
+  used = { anonymousMiB: 70, mappedMiB: 500 };
   assert.equal((await client.revert(range, { revision })).put, 9);
 });
 

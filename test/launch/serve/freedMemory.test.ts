@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MessageChannel } from "node:worker_threads";
+import { anonymousBytes } from "../../../src/base/anonymousBytes.ts";
 import { keepFreedMemory, loadAllocatorTrim } from "../../../src/base/memory/allocator.ts";
-import { anonymousBytes } from "../../../src/base/system.ts";
 import {
   checksPerTrim,
   grownBytesMin,

@@ -4,8 +4,8 @@
 import type { Session } from "node:inspector";
 import { performance } from "node:perf_hooks";
 import { getHeapStatistics } from "node:v8";
+import { anonymousBytes } from "../../../base/anonymousBytes.ts";
 import type { Log } from "../../../base/ports.ts";
-import { anonymousBytes } from "../../../base/system.ts";
 
 /** The memory of the process is cached this long, since reading it takes a few system calls. */
 const processSampleMs = 20;
