@@ -17,6 +17,8 @@ const chunkBytes = 1 << 20;
 const headBytes = 3 * pageBytes;
 /** The TTL of a lease that had expired or was revoked before the backup could look it up. */
 export const unknownLeaseTtlSec = 60;
+/** Each tracked key takes about 200 bytes. */
+export const trackedKeysMax = 50_000;
 const storedPut = Uint8Array.of(RowFlag.put);
 const storedTombstone = Uint8Array.of(RowFlag.tombstone);
 
@@ -31,6 +33,8 @@ export class RestoredFile {
   readonly #leases = new Map<bigint, number>();
   /** The lease of each key whose last change attached one. The keys are decoded as Latin-1. */
   readonly #leaseByKey = new Map<string, bigint>();
+  /** The leases of keys beyond `trackedKeysMax`. They are added even if those keys are deleted. */
+  readonly #untrackedLeases = new Set<bigint>();
 
   #pages: Buffer[] = [];
   #pendingBytes = 0;
@@ -79,13 +83,12 @@ export class RestoredFile {
     if (lease === noLease && this.#leaseByKey.size === 0) return;
 
     const text = toLatin1(key);
-    if (lease === noLease) {
-      this.#leaseByKey.delete(text);
-      return;
-    }
+    this.#leaseByKey.delete(text);
+    if (lease === noLease) return;
 
     const id = BigInt.asUintN(64, lease);
-    this.#leaseByKey.set(text, id);
+    if (this.#leaseByKey.size < trackedKeysMax) this.#leaseByKey.set(text, id);
+    else this.#untrackedLeases.add(id);
     if (!this.#leases.has(id)) this.#leases.set(id, 0);
   }
 
@@ -112,7 +115,8 @@ export class RestoredFile {
 
   /** A lease without keys is not added. It has usually ended, and a queue leaves one per job. */
   *#mergeLeases(rows: Iterable<BoltEntry>): Generator<BoltEntry, void> {
-    const added = BigUint64Array.from(new Set(this.#leaseByKey.values())).sort();
+    const used = new Set(this.#leaseByKey.values()).union(this.#untrackedLeases);
+    const added = BigUint64Array.from(used).sort();
     let at = 0;
     for (const row of rows) {
       const id = row.key.readBigUInt64BE();

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openArchive } from "../../src/backup/archive.ts";
 import { segmentName } from "../../src/backup/format.ts";
+import { trackedKeysMax } from "../../src/backup/restoredFile.ts";
 import { start, twoSnapshots } from "./recordingSupport.ts";
 import { errLost } from "./scriptedCluster.ts";
 import { SteppedBackup } from "./steppedBackup.ts";
@@ -113,6 +114,15 @@ test("a lease that was granted after the snapshot is restored only while it has 
   ]) {
     assert.equal((await backup.restore({ revision })).leases, leases);
   }
+});
+
+test("a lease is restored if there are too many keys to know whether it still has one", async () => {
+  const backup = await start();
+  backup.cluster.leases.set(1, 10).set(2, 20).set(3, 30);
+  const tracked = Array.from({ length: trackedKeysMax }, (_, i) => `k${i}=1@1`);
+  await backup.record(tracked.join(" "), "b=1@2 c=1@3", "c");
+
+  assert.equal((await backup.restore({ revision: 5 })).leases, "1:10 2:20 3:30");
 });
 
 test("a failed request for a TTL is reported, and is repeated for the next segment", async () => {
