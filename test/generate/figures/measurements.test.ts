@@ -1,8 +1,10 @@
-// The order of the servers in the runs of `npm run figures`.
+// The order of the servers in the runs of `npm run figures`, and the runs that it accepts.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { benchCommand } from "../../../bench/cli.ts";
+import { unsentReason } from "../../../bench/failures.ts";
 import {
+  hasOnlyEtcdMissedRate,
   isMeasurementName,
   listCommands,
   measurements,
@@ -34,4 +36,16 @@ test("the results of a run are saved with Quorlet's first, each server's in thei
     moveEtcdLast(format("etcd b", "quorlet b", "etcd a", "quorlet a")),
     format("quorlet b", "quorlet a", "etcd b", "etcd a"),
   );
+});
+
+test("a failed run is accepted only if it is complete and etcd has merely missed a rate", () => {
+  const format = (name: string, reason: string): string =>
+    `${JSON.stringify({ name, errors: { [reason]: 1 } })}\n`;
+  const missed = format("etcd 3.7.4", unsentReason);
+  const lastLine = "FAIL: etcd 3.7.4: kubernetes at 1000/s: operations failed\n";
+
+  assert.equal(hasOnlyEtcdMissedRate(missed, lastLine), true);
+  assert.equal(hasOnlyEtcdMissedRate(missed, "Error: a member has exited\n"), false);
+  assert.equal(hasOnlyEtcdMissedRate(missed + format("quorlet", unsentReason), lastLine), false);
+  assert.equal(hasOnlyEtcdMissedRate(missed + format("etcd 3.7.4", "timeout"), lastLine), false);
 });

@@ -1,5 +1,7 @@
 // The commands behind the published figures. Each has a file of results in bench/results.
 import { join } from "node:path";
+import { unsentReason } from "../../../bench/failures.ts";
+import type { BenchResult } from "../../../bench/result.ts";
 import { projectRoot } from "../../support/paths.ts";
 
 /** Each run of a command starts new clusters. */
@@ -83,9 +85,25 @@ export function listCommands(name: MeasurementName, repetition: number): readonl
 
 export const isEtcd = ({ name }: { readonly name: string }): boolean => name.startsWith("etcd");
 
+const splitLines = (output: string): readonly string[] => output.match(/.+\n/g) ?? [];
+
+/**
+ * On a slow machine, etcd cannot keep up with a fixed rate. The command then fails, but its results
+ * are complete.
+ */
+export function hasOnlyEtcdMissedRate(stdout: string, stderr: string): boolean {
+  // The command prints this line only after its last run.
+  if (!stderr.endsWith(": operations failed\n")) return false;
+
+  return splitLines(stdout).every((line) => {
+    const result: BenchResult = JSON.parse(line);
+    return Object.keys(result.errors).every((reason) => isEtcd(result) && reason === unsentReason);
+  });
+}
+
 /** Sorts the JSON lines of a run, because charts take the first server as the one under test. */
 export function moveEtcdLast(output: string): string {
-  const lines = output.match(/.+\n/g) ?? [];
+  const lines = splitLines(output);
   const rank = (line: string): number => Number(isEtcd(JSON.parse(line)));
   return lines.toSorted((a, b) => rank(a) - rank(b)).join("");
 }
