@@ -17,8 +17,9 @@ import { Service } from "./service.ts";
 export class HistoryService extends Service {
   readonly identity = unaryMethod(historyIdRequest.decode, (call, request) => {
     const respond = (): void => {
-      const { historyId = "", revision } = this.member.status();
-      const identity = { historyId, configVersion: this.member.config.replicated.version };
+      const { historyId = "", revision, isInUse } = this.member.status();
+      const configVersion = this.member.config.replicated.version;
+      const identity = { historyId, configVersion, isInUse };
       call.respond(historyIdResponse.encode(this.writer, this.headers.at(revision), identity));
     };
     if (request.serializable) respond();

@@ -1,10 +1,15 @@
 // Keeps the lease by which `doctor` learns that a cluster has had a backup.
 import type { LeaseId } from "../base/brand.ts";
-import { EtcdError, errLeaseExists } from "../base/errors.ts";
+import { EtcdError } from "../base/errors.ts";
 import type { Channel } from "../client/connection/channel.ts";
+import { parsed } from "../client/kv/results.ts";
 import { readServerStream } from "../client/messages.ts";
 import { backupLeaseId, backupLeaseTtlSec } from "../protocol/backupWatch.ts";
-import { encodeLeaseGrantRequest, encodeLeaseIdRequest } from "../protocol/proto/leaseCodec.ts";
+import {
+  decodeLeaseTtlResponse,
+  encodeLeaseGrantRequest,
+  encodeLeaseIdRequest,
+} from "../protocol/proto/leaseCodec.ts";
 import { Writer } from "../protocol/proto/writer.ts";
 import type { Source } from "./source.ts";
 
@@ -26,12 +31,18 @@ export class Presence {
    * does not affect the backup.
    * @param historyId undefined for etcd, in which a backup writes nothing.
    */
-  async update(historyId: string | undefined, signal: AbortSignal): Promise<void> {
+  async update(historyId: string | undefined, stop: AbortSignal): Promise<void> {
     const { channel, runtime } = this.#source;
     if (historyId === undefined || runtime.uptimeMs() < this.#dueMs) return;
 
+    const signal = AbortSignal.any([stop, AbortSignal.timeout(timeoutMs)]);
     try {
-      await grantOrRenew(channel, backupLeaseId(historyId), signal);
+      // A restored member gives way to the members that have later data until a client writes to
+      // it, and a grant would count as that write.
+      if (!(await this.#source.isInUse(historyId, signal))) return;
+
+      const id = backupLeaseId(historyId);
+      if (!(await renew(channel, id, signal))) await grant(channel, id, signal);
       this.#dueMs = runtime.uptimeMs() + renewalIntervalMs;
     } catch (error) {
       if (!(error instanceof EtcdError)) throw error;
@@ -40,16 +51,17 @@ export class Presence {
   }
 }
 
-async function grantOrRenew(channel: Channel, id: LeaseId, stop: AbortSignal): Promise<void> {
-  const signal = AbortSignal.any([stop, AbortSignal.timeout(timeoutMs)]);
-  try {
-    const grant = encodeLeaseGrantRequest(new Writer(), { id, ttlSec: backupLeaseTtlSec });
-    await channel.unary("/etcdserverpb.Lease/LeaseGrant", grant, { signal });
-  } catch (error) {
-    if (!(error instanceof EtcdError && error.code === errLeaseExists.code)) throw error;
-
-    const path = "/etcdserverpb.Lease/LeaseKeepAlive";
-    const request = encodeLeaseIdRequest(new Writer(), { id });
-    for await (const _ of readServerStream(channel, { path, request, options: { signal } })) return;
+/** @returns whether the lease exists. */
+async function renew(channel: Channel, id: LeaseId, signal: AbortSignal): Promise<boolean> {
+  const path = "/etcdserverpb.Lease/LeaseKeepAlive";
+  const request = encodeLeaseIdRequest(new Writer(), { id });
+  for await (const response of readServerStream(channel, { path, request, options: { signal } })) {
+    return parsed(decodeLeaseTtlResponse(response)).ttlSec > 0;
   }
+  return false;
+}
+
+async function grant(channel: Channel, id: LeaseId, signal: AbortSignal): Promise<void> {
+  const request = encodeLeaseGrantRequest(new Writer(), { id, ttlSec: backupLeaseTtlSec });
+  await channel.unary("/etcdserverpb.Lease/LeaseGrant", request, { signal });
 }

@@ -76,12 +76,19 @@ export class Source {
       header: parsed(decodeRangeResponse(response)).header,
       historyId: "",
       configVersion: 0,
+      isInUse: false,
     };
   }
 
   /** Returns a number that rises with each change of a setting or quota, or 0 if there is none. */
   async configVersion(signal?: AbortSignal): Promise<number> {
     return (await this.#readHead(signal)).configVersion;
+  }
+
+  /** Whether the cluster has this history, and is not a restored one that awaits its clients. */
+  async isInUse(historyId: string, signal: AbortSignal): Promise<boolean> {
+    const identity = await this.#readHead(signal);
+    return identity.historyId === historyId && identity.isInUse;
   }
 
   /** @returns the revision of users and roles, and a text that also shows whether they are used. */

@@ -217,6 +217,7 @@ export class FakeMember implements MemberService {
       applied: LogIndex(40),
       revision: this.state.revision,
       historyId: undefined,
+      isInUse: true,
       dbSizeBytes: 4096,
       dbSizeInUseBytes: 1024,
       isLearner: this.isLearner,

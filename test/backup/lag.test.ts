@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { openArchive } from "../../src/backup/archive.ts";
 import { requireCurrent } from "../../src/backup/lag.ts";
 import { Source } from "../../src/backup/source.ts";
-import { errLeaseExists, errNoSpace } from "../../src/base/errors.ts";
+import { errNoSpace } from "../../src/base/errors.ts";
 import { reset, start } from "./recordingSupport.ts";
 import { SteppedBackup } from "./steppedBackup.ts";
 
@@ -101,7 +101,24 @@ test("a backup keeps a lease for doctor, and works without it", async () => {
   assert.equal(await backup.outline(), "2..4");
   assert.doesNotMatch(backup.log, /failed/);
 
-  cluster.grantError = errLeaseExists;
+  cluster.grantError = undefined;
   await backup.pass(130);
+  assert.deepEqual(cluster.leaseRequests, ["grant", "grant"]);
+
+  await backup.stop();
+  await (await backup.start()).pass(3);
   assert.deepEqual(cluster.leaseRequests, ["grant", "grant", "renewal"]);
+});
+
+test("a backup grants no lease in a restored cluster before a client has written", async () => {
+  const backup = new SteppedBackup();
+  const { cluster } = backup;
+  cluster.isInUse = false;
+  await backup.start();
+  await backup.pass(130);
+  assert.deepEqual(cluster.leaseRequests, []);
+
+  cluster.isInUse = true;
+  await backup.pass(2);
+  assert.deepEqual(cluster.leaseRequests, ["grant"]);
 });

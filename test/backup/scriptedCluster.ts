@@ -9,7 +9,7 @@ import type {
   StreamReader,
 } from "../../src/client/connection/channel.ts";
 import { parsed } from "../../src/client/kv/results.ts";
-import { laggingBackupWatchId } from "../../src/protocol/backupWatch.ts";
+import { backupLeaseTtlSec, laggingBackupWatchId } from "../../src/protocol/backupWatch.ts";
 import { encodeHeaderIds } from "../../src/protocol/proto/encodeResponses.ts";
 import { historyIdPath, historyIdResponse } from "../../src/protocol/proto/historyCodec.ts";
 import { decodeLeaseTimeToLiveRequest } from "../../src/protocol/proto/leaseCodec.ts";
@@ -39,6 +39,7 @@ export class ScriptedCluster implements Channel {
   historyId = "h";
   authRevision = 1;
   configVersion = 0;
+  isInUse = true;
   compacted = 0;
   /** The changes of each revision from 2 on, separated by spaces. A bumped revision has none. */
   history: string[];
@@ -56,6 +57,7 @@ export class ScriptedCluster implements Channel {
   readonly lagSignals = new Set<StreamReader>();
   readonly leaseRequests: string[] = [];
   grantError: EtcdError | undefined;
+  #hasBackupLease = false;
   readonly #watches = new Set<StreamReader>();
 
   constructor(...history: string[]) {
@@ -120,6 +122,7 @@ export class ScriptedCluster implements Channel {
     if (path.endsWith("/LeaseGrant")) {
       this.leaseRequests.push("grant");
       if (this.grantError) throw this.grantError;
+      this.#hasBackupLease = true;
       return encode("etcdserverpb.LeaseGrantResponse", {});
     }
     if (path.endsWith("/RoleList")) return encode("etcdserverpb.AuthRoleListResponse", {});
@@ -198,8 +201,9 @@ export class ScriptedCluster implements Channel {
   }
 
   #renewLease(reader: StreamReader): void {
-    this.leaseRequests.push("renewal");
-    reader.onMessage(encode("etcdserverpb.LeaseKeepAliveResponse", {}));
+    if (this.#hasBackupLease) this.leaseRequests.push("renewal");
+    const TTL = this.#hasBackupLease ? backupLeaseTtlSec : 0;
+    reader.onMessage(encode("etcdserverpb.LeaseKeepAliveResponse", { TTL }));
   }
 
   #sendSnapshot(reader: StreamReader): void {

@@ -6,6 +6,11 @@ export const historyIdPath = "/quorlet.History/Identity";
 export const historyIdRequest = message({ serializable: bool });
 /**
  * The ID is empty until a member that supports history IDs has led the cluster. The version
- * rises with each change of a setting or quota.
+ * rises with each change of a setting or quota. `isInUse` is false after a restore, an import or a
+ * conversion, until a client has written.
  */
-export const historyIdResponse = response({ historyId: string, configVersion: integer });
+export const historyIdResponse = response({
+  historyId: string,
+  configVersion: integer,
+  isInUse: bool,
+});

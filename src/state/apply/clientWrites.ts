@@ -8,8 +8,13 @@
 // opening entry and expired leases. It is 0 after a client's change that has no revision. Releases
 // before 0.11.0 do not maintain the row; then every change of the revision counts as a client's.
 import { asBuffer } from "../../base/bytes.ts";
+import { isBackupLeaseId } from "../../protocol/backupWatch.ts";
+import { decodeLeaseGrantRequest } from "../../protocol/proto/leaseCodec.ts";
+import { Malformed } from "../../protocol/proto/reader.ts";
 import { type Engine, Table } from "../../storage/engine.ts";
-import { CommandKind, forEachCommand } from "./command.ts";
+import { AuthAction } from "../auth/changes.ts";
+import { forEachUnwrappedCommand } from "./authenticatedCommand.ts";
+import { CommandKind } from "./command.ts";
 import type { StageRow } from "./members.ts";
 import type { RestoredState } from "./restoredState.ts";
 
@@ -32,10 +37,22 @@ const maintenanceKinds: readonly CommandKind[] = [
 
 export function hasClientCommand(batch: Uint8Array): boolean {
   let isFound = false;
-  forEachCommand(batch, (kind) => {
-    if (!maintenanceKinds.includes(kind)) isFound = true;
+  forEachUnwrappedCommand(batch, (kind, from, to) => {
+    if (isClientCommand(kind, batch.subarray(from, to))) isFound = true;
   });
   return isFound;
+}
+
+/** Tools that only read also log in, and a backup keeps a lease. */
+function isClientCommand(kind: CommandKind, body: Uint8Array): boolean {
+  if (kind === CommandKind.auth) {
+    return body[0] !== AuthAction.logIn && body[0] !== AuthAction.renew;
+  }
+  if (kind === CommandKind.leaseGrant) {
+    const request = decodeLeaseGrantRequest(body);
+    return request instanceof Malformed || !isBackupLeaseId(request.id);
+  }
+  return !maintenanceKinds.includes(kind);
 }
 
 export class ClientWrites {

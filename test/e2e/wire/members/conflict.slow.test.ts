@@ -2,14 +2,16 @@
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import { initialClusterFlag } from "../../../../bench/harness/memberProcess.ts";
 import { tempDir } from "../../../../bench/harness/tempDir.ts";
+import { TestBackup } from "../../../backup/support.ts";
 import { ownCtl } from "../../../cli/testEnvironment.ts";
 import { retryTransient } from "../../../support/turns.ts";
 import { addMember, createHosts, fetchPage, runCommand, succeed } from "./growingCluster.ts";
 
-test("two histories with clients' writes keep serving, and both report it until one stops", async (t) => {
+/** Only the first host runs afterwards. */
+async function restoreOnFirstHost(t: TestContext): ReturnType<typeof createHosts> {
   const hosts = await createHosts(t);
   const [first, second, third] = hosts;
   const alone = initialClusterFlag([first]);
@@ -26,6 +28,25 @@ test("two histories with clients' writes keep serving, and both report it until 
   const args = ["snapshot", "restore", file, ...first.identityFlags, alone];
   assert.equal((await ownCtl({ tool: "quorlet", args })).code, 0);
   await first.run([...first.serverFlags, alone]);
+  return hosts;
+}
+
+test("a restored member stands by although a backup and doctor have used it", async (t) => {
+  const [first, second, third] = await restoreOnFirstHost(t);
+  const backup = new TestBackup();
+  await using _ = backup.start(first.endpoint);
+  await backup.caughtUp();
+  await runCommand(first, "doctor");
+  await backup.caughtUp();
+
+  await Promise.all([second.run(), third.run()]);
+  await first.says(/is standing by/);
+  await succeed(second, "put", "order", "shipped");
+});
+
+test("two histories with clients' writes keep serving, and both report it until one stops", async (t) => {
+  const hosts = await restoreOnFirstHost(t);
+  const [first, second, third] = hosts;
   await succeed(first, "put", "order", "paid");
   await Promise.all([second.run(), third.run()]);
 
