@@ -4,8 +4,22 @@
 import { convertingErrors } from "./attempt.ts";
 import { errorCode, errorMessage, isError } from "./builtins.ts";
 
+/** libuv has no name for EDQUOT, so Node reports its number: 122 on Linux, and 69 on macOS. */
+const quotaCodes: readonly unknown[] = [
+  "EDQUOT",
+  "Unknown system error -122",
+  "Unknown system error -69",
+];
+
+/** Whether the file system is full, or the quota that it grants to this user or directory. */
+export const isDiskFullError = (error: unknown): boolean =>
+  errorCode(error) === "ENOSPC" || quotaCodes.includes(errorCode(error));
+
 /** The system's description, such as "no space left on device (ENOSPC)", or else the message. */
 export function fileErrorReason(error: unknown): string {
+  const isAtQuota = isSystemError(error) && quotaCodes.includes(errorCode(error));
+  if (isAtQuota) return "disk quota exceeded (EDQUOT)";
+
   const [, code, text] = /^(E[A-Z0-9]+): ([^,]+), \w+/.exec(errorMessage(error)) ?? [];
   if (code === undefined) return errorMessage(error);
   return `${code === "EISDIR" ? "it is a directory" : text} (${code})`;

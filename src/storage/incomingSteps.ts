@@ -1,7 +1,7 @@
 // Enforces the order of steps that the `IncomingStore` contract demands, for every kind of store.
 import { assert } from "../base/assert.ts";
 import type { EngineBatch, TableRow } from "./engine.ts";
-import type { IncomingStore, StorePosition } from "./storeBackend.ts";
+import type { IncomingStore, StorePosition, SwapDone } from "./storeBackend.ts";
 
 type Done = (error: Error | undefined) => void;
 /** Why the store is swapped: "commit" brings another state, and "replace" the same rows. */
@@ -11,7 +11,7 @@ export type SwapKind = "commit" | "replace";
 export interface IncomingActions {
   submit(batch: EngineBatch, done: Done): void;
   finish(at: StorePosition, done: Done): void;
-  swap(kind: SwapKind, done: Done): void;
+  swap(kind: SwapKind, done: SwapDone): void;
   abandon(): void;
 }
 
@@ -58,7 +58,7 @@ export class IncomingSteps implements IncomingStore {
     this.#swap("commit", done);
   }
 
-  replace(done: Done): void {
+  replace(done: SwapDone): void {
     this.#swap("replace", done);
   }
 
@@ -79,7 +79,7 @@ export class IncomingSteps implements IncomingStore {
     this.#step = "busy";
   }
 
-  #swap(kind: SwapKind, done: Done): void {
+  #swap(kind: SwapKind, done: SwapDone): void {
     assert(this.#step === "finished", "only a finished store can replace the present one");
     this.#step = "committing";
     this.#actions.swap(kind, done);

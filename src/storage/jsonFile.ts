@@ -4,7 +4,7 @@ import fs from "node:fs/promises";
 import path from "node:path";
 import { attempt } from "../base/attempt.ts";
 import { errorCode } from "../base/builtins.ts";
-import { namingFile } from "../base/fileError.ts";
+import { isDiskFullError, namingFile } from "../base/fileError.ts";
 import { syncDirectoryAsync, syncFileAsync, syncHandle } from "./syncDirectory.ts";
 
 /** A disk writes this much either completely or not at all. */
@@ -58,7 +58,7 @@ export async function updateJsonFile(
   try {
     await writeJsonFile(file, json);
   } catch (error) {
-    if (errorCode(error) !== "ENOSPC") throw error;
+    if (!isDiskFullError(error)) throw error;
     // Without its indentation, the text has room for longer values.
     const text = Buffer.from(JSON.stringify(json));
     const size = statSync(file, { throwIfNoEntry: false })?.size ?? 0;
@@ -86,7 +86,7 @@ export const writeFileDurably = (file: string, text: Text, prepare?: Prepare): P
     try {
       await replaceFile(file, text, prepare);
     } catch (error) {
-      const isFull = errorCode(error) === "ENOSPC";
+      const isFull = isDiskFullError(error);
       if (!isFull || prepare !== undefined || readIfPresent(file) !== text) throw error;
       await syncWithName(file);
     }

@@ -52,7 +52,7 @@ function memberPage(): string {
     numbers: () => withEveryEvent(cluster.member(id).internals.numbers(), id),
     grpc,
     disk: new DiskCounters(),
-    diskUsage: () => [{ directory: "log", sizeBytes: 1, availableBytes: 1 }],
+    diskUsage: () => [{ directory: "log", sizeBytes: 1, availableBytes: 1, availableInodes: 1 }],
     link: linkTo(id),
     health: { successes: 0, failures: 0, checks },
     alarms: () => [{ memberId: id, kind: 1 }],

@@ -10,8 +10,12 @@ function report(t: TestContext, counts: object): void {
 }
 
 test("space is counted in fragments", async (t) => {
-  report(t, { bsize: 1 << 24, frsize: 512, blocks: 100, bavail: 10 });
-  assert.deepEqual(await measureFileSystem("/"), { sizeBytes: 51_200, availableBytes: 5_120 });
+  report(t, { bsize: 1 << 24, frsize: 512, blocks: 100, bavail: 10, files: 9, ffree: 2 });
+  assert.deepEqual(await measureFileSystem("/"), {
+    sizeBytes: 51_200,
+    availableBytes: 5_120,
+    availableInodes: 2,
+  });
   assert.equal(measureFreeBytes("/"), 5_120);
 });
 

@@ -2,7 +2,7 @@
 // issues the certificates, and records the member's first start and its removal.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { errorCode } from "../../base/builtins.ts";
+import { isDiskFullError } from "../../base/fileError.ts";
 import { StartError } from "../../base/startError.ts";
 import type { PlannedMember } from "../../cluster/joining.ts";
 import { markSecured } from "../../cluster/securedDirectory.ts";
@@ -117,7 +117,7 @@ export class SecuredMember {
     try {
       await pki.renew(subject);
     } catch (error) {
-      if (errorCode(error) !== "ENOSPC" || !pki.hasValidCertificates) throw error;
+      if (!isDiskFullError(error) || !pki.hasValidCertificates) throw error;
       printWarning(`using the member's previous certificates: ${errorReason(error)}`);
     }
   }

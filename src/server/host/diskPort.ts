@@ -2,10 +2,12 @@
 
 import { statSync } from "node:fs";
 import { hostname } from "node:os";
+import path from "node:path";
 import { crc32c } from "../../base/crc.ts";
 import { readBootId } from "../../base/system.ts";
 import type { DiskPort, FreeSpace } from "../../member/ports.ts";
 import { measureFileSystem } from "../../storage/fileSystemSpace.ts";
+import { dataName } from "../../storage/lmdb/lmdbBoot.ts";
 
 interface Folders {
   readonly store: string;
@@ -29,8 +31,9 @@ export function createDiskPort(folders: Folders, isEnding: () => boolean): DiskP
 
 /** One call at a time, so that a disk that hangs occupies only one thread of the pool. */
 async function measure(folders: Folders): Promise<FreeSpace> {
-  const store = await measureFileSystem(folders.store);
-  const log = await measureFileSystem(folders.log);
+  const storeFile = path.join(folders.store, dataName);
+  const store = await measureFileSystem(folders.store, storeFile);
+  const log = await measureFileSystem(folders.log, storeFile);
   return {
     storeBytes: store?.availableBytes ?? Infinity,
     logBytes: log?.availableBytes ?? Infinity,

@@ -44,6 +44,7 @@ export function openStore(parts: {
   readonly owner: StoreOwner;
   readonly log: Log;
   /** See storage/lmdb/lmdbEngine.ts. */
+  readonly isExclusive?: boolean | undefined;
   readonly gate?: ThreadGate;
   readonly cold?: ColdReadsOptions;
   readonly reports?: StartReports;
@@ -69,6 +70,7 @@ export function openStore(parts: {
     lastIndex,
     mayRebuild,
     isIntact: parts.isIntact === true,
+    isExclusive: parts.isExclusive,
     owner,
     log,
     ...(gate && { gate }),

@@ -1,15 +1,15 @@
 // Metrics for the space on the file systems of a member's log and store.
+import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { measureFileSystem } from "../../storage/fileSystemSpace.ts";
+import { type FileSystemSpace, measureFileSystem } from "../../storage/fileSystemSpace.ts";
+import { dataName } from "../../storage/lmdb/lmdbBoot.ts";
 import type { MetricsText, Series } from "../../telemetry/metricsText.ts";
 
 /** A disk that hangs must not prevent the scrape, which then reports the previous values. */
 const measureMsMax = 250;
 
-export interface DirectoryUsage {
+export interface DirectoryUsage extends FileSystemSpace {
   readonly directory: "log" | "store";
-  readonly sizeBytes: number;
-  readonly availableBytes: number;
 }
 
 export class DiskUsage {
@@ -34,8 +34,9 @@ export class DiskUsage {
 
   async #read(): Promise<void> {
     const usages: DirectoryUsage[] = [];
+    const storeFile = path.join(this.#paths.store, dataName);
     for (const directory of ["log", "store"] as const) {
-      const space = await measureFileSystem(this.#paths[directory]);
+      const space = await measureFileSystem(this.#paths[directory], storeFile);
       if (space !== undefined) usages.push({ directory, ...space });
     }
     this.latest = usages;
@@ -54,8 +55,11 @@ export function writeDiskUsage(
   for (const [name, field, helpStart] of [
     ["quorlet_disk_size_bytes", "sizeBytes", "Size of"],
     ["quorlet_disk_available_bytes", "availableBytes", "Free space on"],
+    ["quorlet_disk_available_inodes", "availableInodes", "Free inodes on"],
   ] as const) {
-    const series = usages.map((usage): Series => [{ directory: usage.directory }, usage[field]]);
+    const series = usages.flatMap(({ directory, [field]: value }): Series[] =>
+      value === undefined ? [] : [[{ directory }, value]],
+    );
     text.gauges(name, `${helpStart} the file system of the log or the store.`, series);
   }
 }

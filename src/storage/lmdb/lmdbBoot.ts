@@ -10,8 +10,9 @@ import { LogIndex, Term } from "../../base/brand.ts";
 import type { Log, OnProgress } from "../../base/ports.ts";
 import { EngineFault } from "../engineFault.ts";
 import { incomingOutcome, type StorePosition } from "../storeBackend.ts";
-import { syncDirectory } from "../syncDirectory.ts";
+import { syncDirectory, syncFile } from "../syncDirectory.ts";
 import { checkLmdbFile } from "./lmdbCheck.ts";
+import { isSeparate, listCompanions, parseTrailingNumber, placeCompanion } from "./storePlaces.ts";
 
 export const dataName = "data.mdb";
 export const markerName = "complete.json";
@@ -21,7 +22,7 @@ const savedIndexName = "keys.cache";
 export const damagedStoresMax = 1;
 
 export interface StoreBootOptions {
-  /** Folder of the store in use; the others are beside it. */
+  /** Folder of the store in use; storePlaces.ts locates the others. */
   readonly directory: string;
   /** Where the log begins and ends. */
   readonly logBase: StorePosition;
@@ -45,7 +46,7 @@ type StoreLocation = Pick<StoreBootOptions, "directory" | "logBase">;
 
 /** Whether `recoverStoreFiles` may replace the file of the store. */
 export const hasIncomingStore = (directory: string): boolean =>
-  listSiblings(directory, "incoming").length > 0;
+  listCompanions(directory, "incoming").length > 0;
 
 /** Cleans up after the last run. */
 export function recoverStoreFiles(place: StoreLocation): StoreFile {
@@ -95,11 +96,12 @@ const readFileSize = (file: string): number =>
 
 /** @returns the new path. */
 function setAside(directory: string): string {
-  const earlier = listSiblings(directory, "damaged");
+  const earlier = listCompanions(directory, "damaged");
   const number = parseTrailingNumber(earlier.at(-1) ?? "") + 1;
-  const aside = `${directory}.damaged-${number}`;
-  fs.renameSync(directory, aside);
-  syncDirectory(path.dirname(directory));
+  const aside = placeCompanion(directory, `damaged-${number}`);
+  if (isSeparate(directory)) replaceStoreFile(directory, aside);
+  else fs.renameSync(directory, aside);
+  syncDirectory(path.dirname(aside));
 
   for (const old of [...earlier, aside].slice(0, -damagedStoresMax)) {
     fs.rmSync(old, { recursive: true, force: true });
@@ -109,10 +111,26 @@ function setAside(directory: string): string {
 
 /** Completes or removes incoming stores that an earlier start left behind. */
 function settleIncoming({ directory, logBase }: StoreLocation): void {
-  for (const incoming of listSiblings(directory, "incoming")) {
-    if (isAccepted(incoming, logBase)) replaceStoreFile(incoming, directory);
+  for (const incoming of listCompanions(directory, "incoming")) {
+    if (isAccepted(incoming, logBase)) takeIncoming(incoming, directory);
     fs.rmSync(incoming, { recursive: true, force: true });
   }
+}
+
+/** The incoming store is on another disk if the store was moved, or if 0.18.0 has built it. */
+function takeIncoming(incoming: string, directory: string): void {
+  // No other incoming store has this number, and without a marker the next start removes it.
+  const copy = placeCompanion(directory, "incoming-0");
+  if (path.dirname(incoming) === directory || !isSeparate(directory)) {
+    replaceStoreFile(incoming, directory);
+    return;
+  }
+
+  fs.mkdirSync(copy, { recursive: true, mode: 0o700 });
+  fs.copyFileSync(path.join(incoming, dataName), path.join(copy, dataName));
+  syncFile(path.join(copy, dataName));
+  replaceStoreFile(copy, directory);
+  fs.rmSync(copy, { recursive: true });
 }
 
 function isAccepted(incoming: string, logBase: StorePosition): boolean {
@@ -122,7 +140,9 @@ function isAccepted(incoming: string, logBase: StorePosition): boolean {
 
 /** The file that `recoverStoreFiles` would put in use. Changes nothing. */
 export function currentStoreFile({ directory, logBase }: StoreLocation): StoreFile {
-  const accepted = listSiblings(directory, "incoming").findLast((one) => isAccepted(one, logBase));
+  const accepted = listCompanions(directory, "incoming").findLast((one) =>
+    isAccepted(one, logBase),
+  );
   return storeFileIn(accepted ?? directory);
 }
 
@@ -139,20 +159,6 @@ export function replaceStoreFile(incoming: string, directory: string): void {
 export function renameStoreFile(incoming: string, directory: string): void {
   fs.renameSync(path.join(incoming, dataName), path.join(directory, dataName));
 }
-
-/** Directories beside the store's, in ascending order of their numbers. */
-function listSiblings(directory: string, kind: "incoming" | "damaged"): readonly string[] {
-  const prefix = `${path.basename(directory)}.${kind}-`;
-  const parent = path.dirname(directory);
-  if (!fs.existsSync(parent)) return [];
-  return fs
-    .readdirSync(parent)
-    .filter((name) => name.startsWith(prefix))
-    .sort((a, b) => parseTrailingNumber(a) - parseTrailingNumber(b))
-    .map((name) => path.join(parent, name));
-}
-
-const parseTrailingNumber = (name: string): number => Number(/\d+$/.exec(name)?.[0] ?? 0);
 
 /** @returns undefined if the store was never finished. */
 function readMarker(incoming: string): StorePosition | undefined {

@@ -21,6 +21,7 @@ import { frameRow, RowPacker } from "./lmdbRows.ts";
 import { withLmdbTrees } from "./lmdbScan.ts";
 import { openTables } from "./lmdbTables.ts";
 import type { LmdbTrees } from "./lmdbTree.ts";
+import { listCompanions, placeCompanion } from "./storePlaces.ts";
 
 /** Points at which tests kill the process, in this order. */
 export type ConvertStep = "copying" | "copied" | "synced" | "replaced" | "cleared";
@@ -58,10 +59,12 @@ export function convertStore(addon: LmdbAddon, options: ConvertOptions): void {
 
 /** Removes what an interrupted conversion left behind. */
 export function clearConverted(directory: string): void {
-  fs.rmSync(convertedDirectory(directory), { recursive: true, force: true });
+  for (const converted of listCompanions(directory, "converted")) {
+    fs.rmSync(converted, { recursive: true, force: true });
+  }
 }
 
-const convertedDirectory = (directory: string): string => `${directory}.converted`;
+const convertedDirectory = (directory: string): string => placeCompanion(directory, "converted");
 
 /** Writes the new file beside the old one; durable on return. */
 function writeConverted(trees: LmdbTrees, addon: LmdbAddon, options: ConvertOptions): void {
@@ -71,9 +74,10 @@ function writeConverted(trees: LmdbTrees, addon: LmdbAddon, options: ConvertOpti
     return true;
   });
 
+  const newDirectory = convertedDirectory(directory);
   const usedBytes = trees.usedBytes();
   const space = {
-    folder: path.dirname(directory),
+    folder: path.dirname(newDirectory),
     needBytes: Math.max(usedBytes, fullBelowBytes),
     freeBytes: measureFreeBytes(directory),
     changesEngine: readDataVersion(path.join(directory, dataName)) !== addon.dataVersion,
@@ -84,7 +88,6 @@ function writeConverted(trees: LmdbTrees, addon: LmdbAddon, options: ConvertOpti
     engine: addon.name,
     MiB: mebibytes(usedBytes),
   });
-  const newDirectory = convertedDirectory(directory);
   try {
     prepareStoreDirectory(newDirectory);
     // The member must be able to remove what a crash leaves here.

@@ -21,14 +21,14 @@ import {
 import { checkBatch } from "../engineBatch.ts";
 import { EngineFault } from "../engineFault.ts";
 import type { StoreEngine } from "../engineNames.ts";
-import { measureFreeBytes } from "../fileSystemSpace.ts";
+import { measureFreeBytes, probeFreeBytes } from "../fileSystemSpace.ts";
 import { useNativeCrc } from "../wal/nativeCrc.ts";
 import { type ColdReadsOptions, LmdbColdReads, ReadWeight } from "./coldReads.ts";
 import { chooseAddon } from "./engineChoice.ts";
 import type { LmdbAddon, LmdbCursor, LmdbEnv, LmdbReader } from "./lmdbAddon.ts";
 import { planBatch } from "./lmdbAppend.ts";
 import { storeFileIn } from "./lmdbBoot.ts";
-import { prepareStoreDirectory } from "./lmdbDirectory.ts";
+import { prepareStoreDirectory, withSafeLockFile } from "./lmdbDirectory.ts";
 import { cutShortBelowBytes, fullBelowBytes, toEngineFault } from "./lmdbFault.ts";
 import { LmdbFile } from "./lmdbFile.ts";
 import { LmdbLookup, longValueBytesMax } from "./lmdbLookup.ts";
@@ -48,6 +48,8 @@ export interface LmdbOptions {
   readonly mapBytes: number;
   /** See `EnvOptions`. */
   readonly noSync?: boolean;
+  /** Whether another lock keeps all other processes from opening the store. */
+  readonly isExclusive?: boolean | undefined;
   /** Owner of the rows: written into a new store, and checked in an existing one. */
   readonly owner?: StoreOwner;
   /** Each row of the file was just checked, so the first scan of a table skips the checksums. */
@@ -383,11 +385,14 @@ export class LmdbEngine implements Engine {
 
   /** LMDB may reject all writes after ENOSPC. @throws {EngineFault} while the disk is full. */
   #recover(bytes: number): void {
-    const freeBytes = measureFreeBytes(this.#directory);
-    if (freeBytes < bytes + fullBelowBytes) throw new EngineFault({ kind: "noSpace" });
-
     // The pages of a batch may be half empty.
-    this.#hadSpace = freeBytes >= 2 * (bytes + cutShortBelowBytes);
+    const ampleBytes = 2 * (bytes + cutShortBelowBytes);
+    const neededBytes = bytes + fullBelowBytes;
+    const isFull = measureFreeBytes(this.#directory, this.#file) < neededBytes;
+    const freeBytes = isFull ? 0 : probeFreeBytes(this.#directory, ampleBytes, this.#file);
+    if (freeBytes < neededBytes) throw new EngineFault({ kind: "noSpace" });
+
+    this.#hadSpace = freeBytes >= ampleBytes;
     this.reopen(() => {});
     this.#wasFull = false;
   }
@@ -465,7 +470,9 @@ function openStore(addon: LmdbAddon, { directory, owner, ...options }: LmdbOptio
 
   let env: LmdbEnv | undefined;
   try {
-    env = addon.open({ directory, mapBytes, noSync: options.noSync === true });
+    const open = (at: string): LmdbEnv =>
+      addon.open({ directory: at, mapBytes, noSync: options.noSync === true });
+    env = options.isExclusive === true ? withSafeLockFile(directory, open) : open(directory);
     openTables(env);
     if (owner !== undefined) checkOwner(env, owner);
     return { env, reader: env.read(), mapBytes, pageBytes: env.pageBytes() };

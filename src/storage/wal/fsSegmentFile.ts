@@ -1,8 +1,10 @@
 // One segment of the log as a real file.
+
 import fs from "node:fs";
 import { isError } from "../../base/builtins.ts";
 import { totalBytes } from "../../base/bytes.ts";
 import { systemClock } from "../../base/system.ts";
+import type { BallastFile } from "./ballastFile.ts";
 import type { DiskQueue, Finish, Step } from "./diskQueue.ts";
 import type { SegmentFile } from "./logDisk.ts";
 
@@ -35,6 +37,7 @@ export class FsSegmentFile implements SegmentFile {
 
   readonly #check: Check | undefined;
   readonly #queue: DiskQueue;
+  readonly #ballast: BallastFile | undefined;
   readonly #writes: QueuedWrite[] = [];
   #syncedMs = Number.NEGATIVE_INFINITY;
   #closed = false;
@@ -48,6 +51,7 @@ export class FsSegmentFile implements SegmentFile {
     isUnfilled: boolean;
     check: Check | undefined;
     queue: DiskQueue;
+    ballast?: BallastFile | undefined;
   }) {
     this.name = parts.name;
     this.bytes = parts.bytes;
@@ -55,6 +59,7 @@ export class FsSegmentFile implements SegmentFile {
     this.fd = parts.fd;
     this.#check = parts.check;
     this.#queue = parts.queue;
+    this.#ballast = parts.ballast;
   }
 
   /** The first sync of the file runs beside that of its name, and ends when both have. */
@@ -88,7 +93,11 @@ export class FsSegmentFile implements SegmentFile {
       this.#enqueue([Buffer.from(from.subarray(0, count))], offset);
     } else {
       this.#check?.();
-      writeAll(this.fd, from, count, offset);
+      try {
+        writeAll(this.fd, from, count, offset);
+      } catch (error) {
+        this.#repeatWrite(error, [from.subarray(0, count)], offset);
+      }
     }
   }
 
@@ -98,7 +107,11 @@ export class FsSegmentFile implements SegmentFile {
       this.#enqueue([...parts], offset);
     } else {
       this.#check?.();
-      writeAllParts(this.fd, parts, offset);
+      try {
+        writeAllParts(this.fd, parts, offset);
+      } catch (error) {
+        this.#repeatWrite(error, parts, offset);
+      }
     }
   }
 
@@ -141,6 +154,12 @@ export class FsSegmentFile implements SegmentFile {
     });
   };
 
+  /** @throws the error of the first attempt, unless the ballast file can make space. */
+  #repeatWrite(error: unknown, parts: readonly Uint8Array[], offset: number): void {
+    if (this.#ballast?.releaseFor(error) !== true) throw error;
+    writeAllParts(this.fd, parts, offset);
+  }
+
   /** @returns an error if another process owns the files. */
   #checkOwnership(): Error | undefined {
     return this.#check && catchError(this.#check);
@@ -179,7 +198,8 @@ export class FsSegmentFile implements SegmentFile {
     }
 
     const run = (finish: Finish): void => {
-      const done: Finish = (error) => {
+      const done: Finish = (firstError) => {
+        const error = firstError && catchError(() => this.#repeatWrite(firstError, parts, offset));
         if (!error) this.#writes.shift();
         finish(error);
       };

@@ -11,6 +11,11 @@ export interface LogDisk {
   readonly isBackground?: boolean;
   /** A limit on the size of segments, for a disk that is too small for those of the usual size. */
   readonly segmentBytesMax?: number;
+  /**
+   * Whether the disk is full, and needs free blocks even to overwrite a segment. It then has space
+   * only for votes, until `prepare` succeeds.
+   */
+  readonly isOutOfAppendSpace?: boolean;
   /** Called before each write. A slow disk works in the background. */
   setSlow?(isSlow: boolean, log: Log): void;
   /** Names of the files that `create` made and `remove` has not removed, in any order. */
@@ -20,7 +25,7 @@ export interface LogDisk {
   /**
    * Creates a file with `head`, which reads as zeros up to `bytes`. Contents and name are durable
    * on return. Uses the spare file if its length fits, which avoids long writes.
-   * @throws {Error} with code ENOSPC if the disk is full; then nothing was created.
+   * @throws {Error} that satisfies `isDiskFullError` if the disk is full; then nothing was created.
    */
   create(name: string, head: Uint8Array, bytes: number): SegmentFile;
   /**

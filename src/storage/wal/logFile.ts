@@ -3,6 +3,7 @@
 import { unreachable } from "../../base/assert.ts";
 import { errorCode, errorMessage } from "../../base/builtins.ts";
 import type { Histogram } from "../../base/collections/histogram.ts";
+import { isDiskFullError } from "../../base/fileError.ts";
 import type { Clock, Log } from "../../base/ports.ts";
 import { FillPolicy } from "./fillPolicy.ts";
 import { LogFault } from "./log.ts";
@@ -110,7 +111,12 @@ export class LogFile {
 
   /** The disk has no space for the next segment. */
   get isOutOfSpace(): boolean {
-    return this.#isOutOfSpace;
+    return this.#isOutOfSpace || this.isOutOfAppendSpace;
+  }
+
+  /** The disk has no space even for the rest of the active segment. */
+  get isOutOfAppendSpace(): boolean {
+    return this.#options.disk.isOutOfAppendSpace === true;
   }
 
   /** The fault of a failed write or sync. Nothing is written once it is set. */
@@ -118,9 +124,9 @@ export class LogFile {
     return this.#fault;
   }
 
-  /** Retries an allocation that failed with ENOSPC. */
+  /** Retries an allocation that failed for lack of space. */
   checkSpace(): void {
-    if (this.#isOutOfSpace && !this.#isPreparing) this.#prepare();
+    if (this.isOutOfSpace && !this.#isPreparing) this.#prepare();
   }
 
   segmentOf(sequence: number): OpenSegment {
@@ -376,10 +382,9 @@ export class LogFile {
   // lost. Write nothing after either.
   #fail(error: unknown, file: string = this.#active.file.name): void {
     const code = describeErrorCode(error);
-    const failure =
-      code === "ENOSPC"
-        ? ({ kind: "noSpace", file } as const)
-        : ({ kind: "io", file, code } as const);
+    const failure = isDiskFullError(error)
+      ? ({ kind: "noSpace", file } as const)
+      : ({ kind: "io", file, code } as const);
     this.#fault ??= new LogFault(failure, { cause: error });
   }
 
@@ -405,7 +410,7 @@ export class LogFile {
     disk.prepare(this.#nextBytes(), this.#fill.needsZeros, (error) => {
       this.#isPreparing = false;
       const wasOutOfSpace = this.#isOutOfSpace;
-      this.#isOutOfSpace = error !== undefined && describeErrorCode(error) === "ENOSPC";
+      this.#isOutOfSpace = isDiskFullError(error);
 
       if (this.#isOutOfSpace && !wasOutOfSpace) {
         log.warn("no space left on the disk for the log");

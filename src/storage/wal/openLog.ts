@@ -1,7 +1,9 @@
 // Opens a log: finds its segments, checks their owner, replays them, and clears what was cut.
+
 import { AssertionFailure } from "../../base/assert.ts";
 import { LogIndex, Term } from "../../base/brand.ts";
 import { asBuffer } from "../../base/bytes.ts";
+import { isDiskFullError } from "../../base/fileError.ts";
 import type { OnProgress } from "../../base/ports.ts";
 import type { Membership } from "../../raft/types.ts";
 import { LogFault } from "./log.ts";
@@ -107,7 +109,7 @@ function createFirst(options: RaftLogOptions): OpenSegment {
     const file = options.disk.create(name, head, bytes);
     return { sequence: 1, file, seed: segmentSeed(head), isNew: true };
   } catch (error) {
-    if (describeErrorCode(error) !== "ENOSPC") throw error;
+    if (!isDiskFullError(error)) throw error;
     throw new LogFault({ kind: "noSpace", file: name }, { cause: error });
   }
 }

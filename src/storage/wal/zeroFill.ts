@@ -3,6 +3,9 @@
 // Linux can cache a write as one unit (a folio) of up to 2 MiB, and ext4 then visits all of its
 // blocks for each append and each sync. The zeros are therefore written in small pieces while the
 // appends are small.
+//
+// The file gets its length first. XFS would otherwise preallocate up to as much again behind the end
+// of the growing file, and keep that while the segment is open.
 import fs from "node:fs";
 import { promisify } from "node:util";
 import { writeAll, writeAsync } from "./fsSegmentFile.ts";
@@ -18,6 +21,7 @@ const leadFactor = 16;
 const zeros = Buffer.alloc(pieceBytesMax);
 
 export function fillNow(fd: number, bytes: number): void {
+  fs.ftruncateSync(fd, bytes);
   for (let offset = 0; offset < bytes; offset += pieceBytesMin) {
     writeAll(fd, zeros, Math.min(pieceBytesMin, bytes - offset), offset);
   }
@@ -25,6 +29,7 @@ export function fillNow(fd: number, bytes: number): void {
 
 /** Fills a file that appends are waiting for, without syncing it. */
 export async function fillAsync(fd: number, bytes: number): Promise<void> {
+  await promisify(fs.ftruncate)(fd, bytes);
   for (let offset = 0; offset < bytes; offset += pieceBytesMax) {
     await promisify(writeAsync)(fd, [zeros.subarray(0, bytes - offset)], offset);
   }
@@ -63,5 +68,5 @@ export function fillAhead(
     }
   };
 
-  step(null);
+  fs.ftruncate(fd, bytes, step);
 }
