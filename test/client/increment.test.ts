@@ -58,6 +58,7 @@ test("increments work against a cluster", async (t) => {
     await assert.rejects(client.increment("k", { ttl: 1 } as never), /by must be an integer/);
     await assert.rejects(client.increment("k", 1, { max: Number.NaN }), /max must be an integer/);
     await assert.rejects(client.increment("k", 1, { ttl: 0 }), /ttl must be a positive/);
+    await assert.rejects(client.increment("k", 1, { max: 9, ttl: 0.5 }), /at least one second/);
     await assert.rejects(client.increment("k", 1, { repeatable: true } as never), /unknown option/);
     assert.equal((await client.getAll("k")).header.revision, header.revision);
   });
@@ -83,6 +84,7 @@ test("increments work against a cluster", async (t) => {
       ["stock 1 2", 128, ""],
       ["stock --max=", 128, ""],
       ["stock --ttl 0", 128, ""],
+      ["stock --max 9 --ttl 500ms", 128, ""],
       ["stock -w table", 4, ""],
       ["stock -9007199254740993", 0, "0\n"],
     ] as const;
@@ -107,6 +109,11 @@ test("increments work against a cluster", async (t) => {
     assert.deepEqual(await post({ by: 0 }), [true, "1"]);
     assert.deepEqual(await post({ max: 0 }), [undefined, "1"]);
     assert.deepEqual(await post({ by: "-3", max: "0" }), [true, "-2"]);
+
+    for (const name of ["TTL", "ttl"]) {
+      await post({ key: btoa(name), [name]: 60 });
+      assert.notEqual((await client.get(name))?.lease ?? 0n, 0n, name);
+    }
   });
 });
 

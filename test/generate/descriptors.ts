@@ -118,7 +118,7 @@ function describeField(field: protobuf.Field, owner: protobuf.Type): Field {
   const named = {
     name: field.name,
     number: field.id,
-    jsonName: protobuf.util.camelCase(field.name),
+    jsonName: field.options?.json_name ?? protobuf.util.camelCase(field.name),
   };
   if (field instanceof protobuf.MapField) {
     const typeName = `${owner.fullName}.${entryName(field)}`;

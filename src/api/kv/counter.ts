@@ -22,12 +22,15 @@ import {
 import type { Writer } from "../../protocol/proto/writer.ts";
 import { CommandKind } from "../../state/apply/command.ts";
 import { leaseTtlSecMax } from "../../state/apply/leases.ts";
-import type { Outcome } from "../../state/apply/outcome.ts";
+import type { IncrementOutcome, Outcome } from "../../state/apply/outcome.ts";
 import type { UnaryCall } from "../call.ts";
 import { unaryMethod, whenCurrent } from "../handlers.ts";
 import type { Headers } from "../header.ts";
 import { Service } from "../service.ts";
+import { restoreExpiry } from "./counterExpiry.ts";
 import { checkSize } from "./validate.ts";
+
+type Limit = Pick<IncrementRequest, "max" | "ttlSec">;
 
 export class CounterService extends Service {
   readonly #limits: RequestLimits;
@@ -69,12 +72,14 @@ export class CounterService extends Service {
   #propose(call: UnaryCall, { key, by, max, ttlSec, isSafeInteger }: IncrementRequest): void {
     const { leases, access } = this.member;
     const hasTtl = ttlSec > 0;
+    // The window of a limit may be shorter than other leases, because nobody has to renew it.
+    const isWindow = hasTtl && max !== undefined;
     // Record the chosen ID and the raised TTL in the log, so that all members use the same ones.
     const body = encodeIncrementRequest(this.writer, {
       key,
       by,
       max,
-      ttlSec: hasTtl ? Math.max(ttlSec, leases.ttlSecMin) : 0,
+      ttlSec: hasTtl && !isWindow ? Math.max(ttlSec, leases.ttlSecMin) : ttlSec,
       isSafeInteger,
       lease: hasTtl ? leases.pickId(true) : noLease,
     });
@@ -83,20 +88,31 @@ export class CounterService extends Service {
       call,
       user: access.userName,
       leasedKey: hasTtl ? key : undefined,
-      onOutcome: (outcome) => this.#respond(call, outcome),
+      onOutcome: (outcome) => this.#onOutcome(call, outcome, { max, ttlSec }),
       onRejected: (error) => call.fail(error),
     });
   }
 
-  #respond(call: UnaryCall, outcome: Outcome): void {
+  #onOutcome(call: UnaryCall, outcome: Outcome, { max, ttlSec }: Limit): void {
     if (outcome.kind === "rejected") {
       call.fail(outcome.error);
-    } else if (outcome.kind === "increment") {
-      const header = this.headers.at(outcome.revision);
-      call.respond(encodeIncrementResponse(this.writer, header, outcome));
-    } else {
-      unreachable("outcome does not match the command");
+      return;
     }
+    if (outcome.kind !== "increment") unreachable("outcome does not match the command");
+
+    const { permanentKey: key, revision, value } = outcome;
+    // Counting never exceeds `max`, so somebody has put a higher value to block the callers.
+    if (key !== undefined && ttlSec > 0 && max !== undefined && value <= max) {
+      restoreExpiry(this.member, call, { key, revision, ttlSec }, () =>
+        this.#respond(call, outcome),
+      );
+    } else {
+      this.#respond(call, outcome);
+    }
+  }
+
+  #respond(call: UnaryCall, outcome: IncrementOutcome): void {
+    call.respond(encodeIncrementResponse(this.writer, this.headers.at(outcome.revision), outcome));
   }
 }
 

@@ -182,7 +182,7 @@ export function toClientError(error: EtcdError, { mayRunAgain = true } = {}): Et
   return errUnknownFrom(error, mayRunAgain ? { cause: error } : {});
 }
 
-const buildPut = ({ key, value, lease }: PutFields, ignoreValue = false): RequestOp => ({
+export const buildPut = ({ key, value, lease }: PutFields, ignoreValue = false): RequestOp => ({
   kind: "put",
   request: { key, value, lease, prevKv: false, ignoreValue, ignoreLease: false },
 });

@@ -5,16 +5,17 @@ import { features } from "../../base/features.ts";
 import type { IncrementRequest } from "../../protocol/proto/counterCodec.ts";
 import { CallError, isUnimplemented } from "../callError.ts";
 import type { CallOptions } from "../connection/channel.ts";
-import type { Duration } from "../duration.ts";
-import { requiredInteger } from "../numbers.ts";
+import { type Duration, toSeconds } from "../duration.ts";
+import { describe, requiredInteger } from "../numbers.ts";
 import type { OptionsOf } from "../unknownOptions.ts";
 import { type Bytes, toBytes } from "./requests.ts";
 import { checkTtl } from "./ttl.ts";
 
 export interface IncrementOptions extends Pick<CallOptions, "timeoutMs" | "signal" | "retryForMs"> {
   /**
-   * The seconds until the key expires, if this call creates it. A key that exists keeps its lease,
-   * or stays without one. Default: no expiry.
+   * The seconds until the key expires, if this call creates it. With `max`, it must be at least 1,
+   * and a key without a lease also starts to expire when it has reached that limit. Default: no
+   * expiry.
    */
   readonly ttl?: number | Duration | undefined;
   /** The highest result that is written, also if `by` is negative. Default: no limit. */
@@ -38,12 +39,16 @@ export function incrementRequest(
   // An option that is null counts as omitted.
   const max = options.max ?? Number.POSITIVE_INFINITY;
   const ttl = options.ttl ?? undefined;
+  const ttlSec = ttl === undefined ? 0 : checkTtl({ ttl });
+  if (ttl !== undefined && max !== Number.POSITIVE_INFINITY && toSeconds("ttl", ttl) < 1) {
+    throw new RangeError(`with max, ttl must be at least one second; received ${describe(ttl)}`);
+  }
 
   return {
     key: toBytes(key),
     by: BigInt(requiredInteger("by", by)),
     max: max === Number.POSITIVE_INFINITY ? undefined : BigInt(requiredInteger("max", max)),
-    ttlSec: ttl === undefined ? 0 : checkTtl({ ttl }),
+    ttlSec,
     isSafeInteger: true,
     lease: noLease,
   };

@@ -133,8 +133,10 @@ export class LeaseTerm implements LeaseSink {
     return this.#deadlines.endMs(id) ?? 0;
   }
 
-  onGranted({ id, ttlSec }: GrantedLease): void {
-    this.#deadlines.set(id, this.#parts.clock.nowMs() + ttlSec * 1_000);
+  onGranted({ id, ttlSec }: GrantedLease, isWindow: boolean): void {
+    // The margin for renewals would lengthen a window, and so lower the rate that it admits.
+    const earlyMs = isWindow ? this.#graceMs : 0;
+    this.#deadlines.set(id, this.#parts.clock.nowMs() + ttlSec * 1_000, earlyMs);
   }
 
   onRemoved(id: LeaseId): void {

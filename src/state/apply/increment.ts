@@ -1,7 +1,7 @@
 // Adds to the number in a key. To the rest of the state, the result is an ordinary put.
 
 import { type LeaseId, noLease } from "../../base/brand.ts";
-import { type ByteSpan, spanOf, toLatin1 } from "../../base/bytes.ts";
+import { type ByteSpan, copyBytes, spanOf, toLatin1 } from "../../base/bytes.ts";
 import { errCounterOverflow, errCounterUnsafe, errNotCounter } from "../../base/errors.ts";
 import { int64TextLengthMax, isInt64, parseCanonicalInt64 } from "../../base/text/int64Text.ts";
 import type { IncrementRequest } from "../../protocol/proto/counterCodec.ts";
@@ -31,8 +31,15 @@ export function increment(
 
   const value = before.value + by;
   if (max !== undefined && value > max) {
-    const { revision } = store;
-    return { kind: "increment", revision, succeeded: false, value: before.value, grant: undefined };
+    const isPermanent = before !== missingCounter && before.lease === noLease;
+    return {
+      kind: "increment",
+      revision: store.revision,
+      succeeded: false,
+      value: before.value,
+      grant: undefined,
+      permanentKey: isPermanent ? copyBytes(key) : undefined,
+    };
   }
   if (!isInt64(value)) return { kind: "rejected", error: errCounterOverflow };
   if (request.isSafeInteger && !Number.isSafeInteger(Number(value))) {
@@ -47,7 +54,7 @@ export function increment(
     (newLease && grantRejection(state, newLease));
   if (error !== undefined) return { kind: "rejected", error };
 
-  const granted = newLease && grant(state, newLease);
+  const granted = newLease && grant(state, newLease, max !== undefined);
   store.write.begin();
   store.write.put(pair, granted?.id ?? before.lease);
   const revision = store.write.end();

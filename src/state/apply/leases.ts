@@ -38,12 +38,16 @@ export function grantRejection(
   return lessor.exists(id) ? errLeaseExists : undefined;
 }
 
-/** The member that served the request has already chosen the ID and applied the minimum TTL. */
+/**
+ * The member that served the request has already chosen the ID and applied the minimum TTL.
+ * @param isWindow see `LeaseSink`.
+ */
 export function grant(
   { store, lessor, applied }: LeaseState,
   { id, ttlSec }: LeaseGrantRequest,
+  isWindow = false,
 ): LeaseGrantResult {
-  const lease = lessor.grant(id, ttlSec, applied);
+  const lease = lessor.grant(id, ttlSec, applied, isWindow);
   store.stage(Table.lease, leaseRowKey(id), leaseRow(lease));
   return { kind: "leaseGrant", revision: store.revision, id, ttlSec };
 }

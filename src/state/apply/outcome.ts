@@ -76,6 +76,8 @@ export interface IncrementOutcome {
   readonly value: bigint;
   /** The lease, if the increment has created its key with a TTL. */
   readonly grant: LeaseGrantResult | undefined;
+  /** A copy of the key, if it has refused the increment and has no lease. */
+  readonly permanentKey?: Uint8Array | undefined;
 }
 
 export interface LeaseGrantResult {

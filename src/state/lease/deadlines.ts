@@ -5,7 +5,9 @@ import type { LeaseId } from "../../base/brand.ts";
 
 interface Slot {
   readonly id: LeaseId;
+  /** The time by which `takeDue` selects the lease: its end, less `earlyMs`. */
   endMs: number;
+  earlyMs: number;
   /** Sort key of the heap; never later than `endMs`. */
   heapKeyMs: number;
   /** Index in the heap; `taken` after the lease was reported as due. */
@@ -23,23 +25,27 @@ export class Deadlines {
   }
 
   endMs(id: LeaseId): number | undefined {
-    return this.#slots.get(id)?.endMs;
+    const slot = this.#slots.get(id);
+    return slot && slot.endMs + slot.earlyMs;
   }
 
   /**
    * Sets the end of a known or new lease. A lease that `takeDue` has returned stays out of the heap
    * until `reinsert`.
+   * @param earlyMs how long before its end the lease counts as due.
    */
-  set(id: LeaseId, endMs: number): void {
+  set(id: LeaseId, reportedEndMs: number, earlyMs = 0): void {
+    const endMs = reportedEndMs - earlyMs;
     const slot = this.#slots.get(id);
     if (slot === undefined) {
-      const added = { id, endMs, heapKeyMs: endMs, heapIndex: taken };
+      const added = { id, endMs, earlyMs, heapKeyMs: endMs, heapIndex: taken };
       this.#slots.set(id, added);
       this.#push(added);
       return;
     }
 
     slot.endMs = endMs;
+    slot.earlyMs = earlyMs;
     if (slot.heapIndex === taken || endMs >= slot.heapKeyMs) return;
     slot.heapKeyMs = endMs;
     this.#siftUp(slot);

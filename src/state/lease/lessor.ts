@@ -32,7 +32,8 @@ export interface GrantedLease {
 
 /** Receives granted and removed leases, in the order of the log. */
 export interface LeaseSink {
-  onGranted(lease: GrantedLease): void;
+  /** @param isWindow whether the lease ends the window of an increment with `max`. */
+  onGranted(lease: GrantedLease, isWindow: boolean): void;
   onRemoved(id: LeaseId): void;
 }
 
@@ -154,10 +155,10 @@ export class Lessor {
    * @param index of the entry that grants it.
    * @throws {AssertionFailure} if the lease exists.
    */
-  grant(id: LeaseId, ttlSec: number, index: LogIndex): GrantedLease {
+  grant(id: LeaseId, ttlSec: number, index: LogIndex, isWindow = false): GrantedLease {
     assert(!this.#leases.has(id), "a lease is granted once");
     const lease = this.#add({ id, ttlSec, remainingSec: 0, changedIndex: index });
-    this.#sink?.onGranted(lease);
+    this.#sink?.onGranted(lease, isWindow);
     return lease;
   }
 

@@ -13,6 +13,7 @@ import { SecuredServer } from "../securedServer.ts";
 type Fields = Readonly<Record<string, unknown>>;
 
 const key = Buffer.from("counter");
+const timeToLivePath = "/etcdserverpb.Lease/LeaseTimeToLive";
 const int64Max = 2n ** 63n - 1n;
 const int64Min = -(2n ** 63n);
 
@@ -166,6 +167,80 @@ test("a TTL applies only to a new key, and later increments do not extend it", (
   server.put("7");
   assert.equal(server.increment({ TTL: 3 }), "8");
   assert.equal(server.state.lessor.count, 0);
+});
+
+for (const ttlSec of [1, 2, 5]) {
+  test(`a window of ${ttlSec} s ends within a tick of that time, as its lease says`, () => {
+    const server = new CounterServer(3);
+    server.increment({ by: 0, key: Buffer.from("first") });
+    server.send(incrementPath, { key, max: 1, TTL: ttlSec });
+    server.cluster.settle();
+    const [lease] = server.state.lessor.all();
+
+    server.cluster.tick(8);
+    const call = server.send(timeToLivePath, { ID: `${lease?.id}` });
+    server.cluster.settle();
+    const { TTL = "0" } = decodeMessage("LeaseTimeToLiveResponse", call.response ?? assert.fail());
+    assert.equal(TTL, `${ttlSec - 1}`);
+
+    server.cluster.tick(10 * ttlSec - 9);
+    assert.equal(server.state.lessor.count, 1);
+    server.cluster.tick(2);
+    assert.equal(server.state.lessor.count, 0);
+  });
+}
+
+test("without max, a short TTL is raised to the minimum", () => {
+  const server = new CounterServer();
+  server.increment({ TTL: 1 });
+
+  server.cluster.tick(22);
+  assert.equal(server.read()?.value, "1");
+});
+
+test("a counter without a lease starts to expire when it refuses an increment with a TTL", () => {
+  const server = new CounterServer(3);
+  const limit = { max: 1, TTL: 3 };
+  server.increment({ by: -1 });
+  assert.deepEqual([server.increment(limit), server.increment(limit)], ["0", "1"]);
+  server.assertNoEffect(() => assert.equal(server.increment({ max: 1 }), "(1)"));
+
+  const calls = server.cluster.ids.map((id) => server.send(incrementPath, { key, ...limit }, id));
+  server.cluster.tick(2);
+  assert.ok(calls.every(({ result }) => result === "ok"));
+  const [lease] = server.state.lessor.all();
+  assert.partialDeepStrictEqual(server.read(), { value: "1", lease: `${lease?.id}` });
+  assert.equal(server.state.lessor.count, 1);
+  server.assertNoEffect(() => assert.equal(server.increment(limit), "(1)"));
+
+  server.cluster.tick(40);
+  assert.equal(server.increment(limit), "1");
+});
+
+test("a value above max, or one that is put during the refusal, stays without a lease", () => {
+  const server = new CounterServer(3);
+  const limit = { max: 1, TTL: 3 };
+  server.increment();
+
+  server.send(incrementPath, { key, ...limit });
+  server.send("/etcdserverpb.KV/Put", { key, value: Buffer.from("99") });
+  server.cluster.tick(2);
+  assert.equal(server.state.lessor.count, 0);
+
+  server.assertNoEffect(() => assert.equal(server.increment(limit), "(99)"));
+});
+
+test("a user with the permissions for a counter restores its expiry", () => {
+  const server = new SecuredServer();
+  const { lessor } = server.cluster.leader().internals.applier;
+
+  for (const fields of [{}, { max: 1, TTL: 60 }]) {
+    const count = lessor.count;
+    const call = server.send("prefixOwner", incrementPath, { key: "p/counter", ...fields });
+    server.cluster.tick(3);
+    assert.equal(call.result, "ok");
+    assert.equal(lessor.count, "TTL" in fields ? count + 1 : count);
+  }
 });
 
 test("a quota or the NOSPACE alarm rejects an increment, and leaves no lease", () => {

@@ -18,10 +18,10 @@ import { command } from "../../command.ts";
 import type { FlagTable } from "../../flags/clientSyntax.ts";
 import { fieldLine, headerLines } from "../../output/fieldLines.ts";
 import { unsupported } from "../../output/printer.ts";
-import { parseTtlFlag } from "./ttlLease.ts";
+import { parseTtlFlag, parseTtlMs } from "./ttlLease.ts";
 
 const incrementFlags = {
-  max: { kind: "text", help: "write nothing if the result would be higher than this" },
+  max: { kind: "text", help: "keep the value if the result would be higher than this" },
   ttl: {
     kind: "text",
     help: "if the key is new, delete it after this many seconds, or a duration such as 5m",
@@ -45,6 +45,9 @@ export const increment = command(incrementFlags, async ({ flags, words, line, ..
     isSafeInteger: false,
     lease: noLease,
   });
+  if (line.given.has("max") && line.given.has("ttl") && parseTtlMs(flags.ttl) < 1_000) {
+    throw badArguments(`with --max, --ttl must be at least one second, got ${quoted(flags.ttl)}`);
+  }
   // A script would take the failure after the write for one without an effect, and repeat it.
   if (call.globals()["write-out"] === "table") throw unsupported("table");
 

@@ -13,10 +13,13 @@ import {
 } from "../../../protocol/proto/leaseCodec.ts";
 import { Writer } from "../../../protocol/proto/writer.ts";
 
+/** @returns 0 if the text is invalid. */
+export const parseTtlMs = (ttl: string): number =>
+  parseDuration(/^\d+$/.test(ttl) ? `${ttl}s` : ttl) ?? 0;
+
 /** @returns whole seconds. */
 export function parseTtlFlag(ttl: string): number {
-  const duration = /^\d+$/.test(ttl) ? `${ttl}s` : ttl;
-  const ttlSec = Math.ceil((parseDuration(duration) ?? 0) / 1_000);
+  const ttlSec = Math.ceil(parseTtlMs(ttl) / 1_000);
   if (!(Number.isSafeInteger(ttlSec) && ttlSec > 0)) {
     throw badArguments(
       `--ttl must be a positive number of seconds or a duration such as 5m, got ${quoted(ttl)}`,
