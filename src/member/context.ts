@@ -14,6 +14,7 @@ import type { MemberPorts } from "./ports.ts";
 import type { RowFetches } from "./reads/rowFetches.ts";
 import type { Scheduler } from "./scheduler.ts";
 import type { MemberSettings } from "./settings.ts";
+import type { SpaceRules } from "./space/spaceRules.ts";
 import type { RequestTimes } from "./turn/requestTimes.ts";
 import type { TurnRequests } from "./turn/turnRequests.ts";
 
@@ -25,6 +26,7 @@ export interface MemberContext {
   readonly memory: MemoryAccounts;
   /** The limits of `memory`. They change, so read them when they are needed. */
   readonly limits: MemoryLimits;
+  readonly spaceRules: SpaceRules;
 
   readonly ports: MemberPorts;
   readonly turns: TurnRequests;

@@ -4,7 +4,7 @@
 
 import { isConverted } from "../state/apply/restoredState.ts";
 import type { MemberContext } from "./context.ts";
-import type { DiskSpace } from "./store/diskSpace.ts";
+import type { DiskSpace } from "./space/diskSpace.ts";
 
 /** What a member waits for before it serves clients. */
 export type CatchUpStep =

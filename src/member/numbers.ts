@@ -15,10 +15,10 @@ import type { MemberCounters } from "./counters.ts";
 import type { MemberStatus } from "./service.ts";
 import type { AutoCompaction } from "./settings.ts";
 import type { SlowedClient } from "./slowedClients.ts";
-import type { Capacity } from "./store/capacity.ts";
+import type { Capacity } from "./space/capacity.ts";
+import type { SpaceForecast } from "./space/space.ts";
+import type { SpaceLimit } from "./space/spaceLimits.ts";
 import type { Operation } from "./store/operations.ts";
-import type { SpaceForecast } from "./store/space.ts";
-import type { SpaceLimit } from "./store/spaceLimits.ts";
 
 /** Values of a member at one moment. Counts start at zero with the member or with its store. */
 export interface MemberNumbers {

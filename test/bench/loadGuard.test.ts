@@ -9,7 +9,7 @@ import { LoadGuard } from "../../src/admin/check/loadGuard.ts";
 import { MemberCeilings } from "../../src/admin/check/memberCeilings.ts";
 import { computeHeadroom } from "../../src/admin/check/thresholds.ts";
 import { metricValues } from "../../src/admin/metrics/metricValues.ts";
-import { diskReserveBytes } from "../../src/member/store/spaceLimits.ts";
+import { spaceRules } from "../../src/member/space/spaceRules.ts";
 import { encode, type Fields, Message } from "../../src/protocol/proto/message.ts";
 
 const scope = { prefix: Buffer.from("/app/run/"), mayCompact: false };
@@ -31,7 +31,7 @@ test("the headroom ends a tenth below the size at which a server acts", () => {
   assert.equal(headroom(`${store(100)}etcd_mvcc_db_total_size_in_bytes 950`).file, -50);
 
   const disk = `${quorlet}quorlet_disk_available_bytes{directory="store"}`;
-  const large = `${disk} ${diskReserveBytes + 2e9}`;
+  const large = `${disk} ${spaceRules.bytes.reserve + 2e9}`;
   const withMinimum = `${large}\nquorlet_retention_min_info{value="1h"} 1`;
   const shared = `${large}\nquorlet_space_limit_bytes{limit="disk"} 1e9`;
   assert.deepEqual(headroom(large), { capacity: 675e6 });

@@ -7,7 +7,7 @@ import type { ProcessCluster } from "../../bench/harness/processCluster.ts";
 import { metricsPage } from "../../bench/measure/counters.ts";
 import { metricValues } from "../../src/admin/metrics/metricValues.ts";
 import { connect } from "../../src/client/connect.ts";
-import { shortShare } from "../../src/member/store/spaceLimits.ts";
+import { shortShare } from "../../src/member/space/spaceLimits.ts";
 import { ownCtl } from "../cli/testEnvironment.ts";
 import { serverEntry } from "../support/paths.ts";
 import { serveMember } from "../support/servers/servedMember.ts";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { MemberContext } from "../../src/member/context.ts";
 import { type CatchUpStep, InitialCatchUp } from "../../src/member/initialCatchUp.ts";
-import type { DiskSpace } from "../../src/member/store/diskSpace.ts";
+import type { DiskSpace } from "../../src/member/space/diskSpace.ts";
 
 /** The step of a member that has applied its whole log, in which it has this record. */
 function findStep(record: { name: string; logId: number }): CatchUpStep | undefined {

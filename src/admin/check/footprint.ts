@@ -1,7 +1,7 @@
 // What writes take from a cluster, by the server's own rules. Sizes are upper estimates, also for
 // etcd.
-import { storedLeaseBytes } from "../../member/store/capacity.ts";
-import { attachmentBytes, leaseBytes } from "../../member/store/memoryAlarm.ts";
+import { storedLeaseBytes } from "../../member/space/capacity.ts";
+import { attachmentBytes, leaseBytes } from "../../member/space/indexLimit.ts";
 import { slotBytes } from "../../state/mvcc/index/index.ts";
 import { runPlacesMin } from "../../state/mvcc/index/numberRuns.ts";
 import { computeCharge } from "../../state/mvcc/prefixQuotas.ts";

@@ -4,11 +4,9 @@
 
 import { keyText } from "../../api/observers/accessFields.ts";
 import { compareBytes } from "../../base/bytes.ts";
-import {
-  compactionShares,
-  computeReserveBytes,
-  shortShare,
-} from "../../member/store/spaceLimits.ts";
+import { compactionShares, shortShare } from "../../member/space/spaceLimits.ts";
+import { divideDisk } from "../../member/space/spacePolicy.ts";
+import { spaceRules } from "../../member/space/spaceRules.ts";
 import type { Message } from "../../protocol/proto/message.ts";
 import { labelValue, type MetricValues } from "../metrics/metricValues.ts";
 import { hasRetentionMin } from "../metrics/retentionMin.ts";
@@ -77,7 +75,8 @@ export function computeHeadroom(reading: Reading, { prefix, mayCompact }: LoadSc
     const spaceBytes = fileBytes + diskBytes;
     // Members that share a disk keep a larger reserve, which only they know.
     const reported = metrics.get('quorlet_space_limit_bytes{limit="disk"}') ?? Infinity;
-    const capacity = Math.max(1, Math.min(reported, spaceBytes - computeReserveBytes(spaceBytes)));
+    const { reserveBytes } = divideDisk(spaceRules, { spaceBytes, stores: 1 });
+    const capacity = Math.max(1, Math.min(reported, spaceBytes - reserveBytes));
     const diskShare = hasRetentionMin(metrics) && !mayCompact ? compactionShares.disk : shortShare;
     headroom.set("capacity", headroomBelow(diskShare * capacity, usedBytes) / copiesOnDisk);
   } else if (metrics.has("quorlet_in_memory_info")) {

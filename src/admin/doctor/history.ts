@@ -4,7 +4,7 @@ import { maxOf } from "../../base/collections/extremes.ts";
 import { sizeText } from "../../base/text/sizeText.ts";
 import { roughText } from "../../base/time/remainingTime.ts";
 import { newClusterRetentionMin } from "../../member/settings.ts";
-import { limitTexts, spaceLimitNames } from "../../member/store/spaceLimits.ts";
+import { limitTexts, spaceLimitNames } from "../../member/space/spaceLimits.ts";
 import type { MetricValues } from "../metrics/metricValues.ts";
 import { hasRetentionMin } from "../metrics/retentionMin.ts";
 import type { CommandText } from "../text/commandText.ts";

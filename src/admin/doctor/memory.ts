@@ -4,6 +4,7 @@
 import { reasonIndexFull } from "../../base/errors.ts";
 import { escapeControls } from "../../base/text/controlCharacters.ts";
 import { sizeText } from "../../base/text/sizeText.ts";
+import { isNearlyFull } from "../../member/space/spaceLimits.ts";
 import { majorityOf } from "../../raft/quorum.ts";
 import { labelValue, type MetricValues } from "../metrics/metricValues.ts";
 import type { CommandText } from "../text/commandText.ts";
@@ -11,8 +12,6 @@ import type { Problem } from "./comparison.ts";
 import type { MemberState, Members, MemoryState } from "./memberState.ts";
 import { see } from "./runbooks.ts";
 
-/** The threshold that the member's log also uses. */
-const nearlyFullShare = 0.8;
 /** Within this time, the member ends the calls of clients that read nothing. */
 const responseWaitSecMax = 15;
 
@@ -52,8 +51,8 @@ export function* memoryProblems(members: Members): Generator<Problem> {
   }
 
   const voterCount = members.filter(({ isLearner }) => !isLearner).length;
-  const full = membersWithBudget(members).filter(
-    (one) => one.indexBytes >= nearlyFullShare * one.indexBytesMax,
+  const full = membersWithBudget(members).filter((one) =>
+    isNearlyFull({ bytes: one.indexBytesMax, usedBytes: one.indexBytes }),
   );
   const fullVoterCount = full.filter(({ isLearner }) => !isLearner).length;
   const stopsWrites = voterCount - fullVoterCount < majorityOf(voterCount);

@@ -31,7 +31,7 @@ import { requestTicksMax } from "../events.ts";
 import { sendMessage } from "../peer/messageFrame.ts";
 import type { PeerMessage } from "../peer/messages.ts";
 import type { RoundCompletion } from "../reads/reads.ts";
-import type { Capacity } from "../store/capacity.ts";
+import type { Capacity } from "../space/capacity.ts";
 import { isDisposableId, toDisposableId } from "./disposableIds.ts";
 import { LeaderProof } from "./leaderProof.ts";
 import { LeaseForwards } from "./leaseForwards.ts";

@@ -12,7 +12,9 @@ import {
 } from "../../../src/base/errors.ts";
 import { fullMemoryLimits } from "../../../src/base/memory/memoryLimits.ts";
 import { Reads } from "../../../src/member/reads/reads.ts";
-import { Quota } from "../../../src/member/store/quota.ts";
+import { NoSpaceAlarm } from "../../../src/member/space/noSpaceAlarm.ts";
+import { Quota } from "../../../src/member/space/quota.ts";
+import type { QuotaFacts } from "../../../src/member/space/writePolicy.ts";
 import { Applier } from "../../../src/state/apply/applier.ts";
 import { LocalServer, message } from "../localServer.ts";
 
@@ -63,14 +65,21 @@ test("a write that has waited in the queue does not also wait for the NOSPACE al
     "unflushedBytes",
     () => fullMemoryLimits.storeBacklogBytes - 1,
   );
-  const hasSpace = t.mock.method(Quota.prototype, "hasSpace", () => true);
+  const empty: QuotaFacts = {
+    name: "quota",
+    bytes: 1e8,
+    usedBytes: 0,
+    creditBytes: 0,
+    isManual: false,
+  };
+  const limit = t.mock.getter(Quota.prototype, "limit", () => empty);
 
   const [put] = server.flood("a", 1);
   await server.settle();
   assert.equal(put?.result, "waiting");
 
-  t.mock.method(Quota.prototype, "reject", () => {});
-  hasSpace.mock.mockImplementation(() => false);
+  t.mock.method(NoSpaceAlarm.prototype, "raise", () => {});
+  limit.mock.mockImplementation(() => ({ ...empty, usedBytes: empty.bytes }));
   unflushed.mock.restore();
   await server.settle();
   assert.equal(put?.result, errNoSpace);

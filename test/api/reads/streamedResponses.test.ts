@@ -6,9 +6,9 @@ import type { UnaryCall } from "../../../src/api/call.ts";
 import { type EtcdError, errTimeout, StatusCode } from "../../../src/base/errors.ts";
 import { defaultTiming } from "../../../src/member/events.ts";
 import { LongReads } from "../../../src/member/reads/longReads.ts";
-import { DiskLimit } from "../../../src/member/store/diskLimit.ts";
+import { DiskLimit } from "../../../src/member/space/diskLimit.ts";
+import { IndexLimit } from "../../../src/member/space/indexLimit.ts";
 import { compactionDelayMsMax } from "../../../src/member/store/historyTasks.ts";
-import { MemoryAlarm } from "../../../src/member/store/memoryAlarm.ts";
 import { quotaRequest, settingRequest } from "../../../src/protocol/proto/configCodec.ts";
 import { Writer } from "../../../src/protocol/proto/writer.ts";
 import { GrpcStats } from "../../../src/server/grpc/stats.ts";
@@ -156,7 +156,7 @@ const needs: Readonly<Record<string, (server: LocalServer, t: TestContext) => un
     ),
   "a nearly full prefix": (server) => setQuota(server, "k", 5e6),
   "a new quota of a prefix": (server) => setQuota(server, "other", 1e9),
-  "a full index": (_, t) => t.mock.getter(MemoryAlarm.prototype, "chargedBytes", () => Infinity),
+  "a full index": (_, t) => t.mock.getter(IndexLimit.prototype, "chargedBytes", () => Infinity),
   "a nearly full disk": (_, t) =>
     t.mock.getter(DiskLimit.prototype, "usedBytes", () => 0.8 * freeBytes),
 };

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { LeaseId } from "../../../src/base/brand.ts";
 import { isDisposableId, toDisposableId } from "../../../src/member/leases/disposableIds.ts";
 import { awaitedWriteMs, examinedPerTickMin } from "../../../src/member/leases/leaseReclaimer.ts";
-import { Capacity } from "../../../src/member/store/capacity.ts";
+import { Capacity } from "../../../src/member/space/capacity.ts";
 import { encodeTxnRequest } from "../../../src/protocol/proto/encodeRequests.ts";
 import type { TxnRequest } from "../../../src/protocol/proto/kv.ts";
 import { encodeLeaseGrantRequest } from "../../../src/protocol/proto/leaseCodec.ts";

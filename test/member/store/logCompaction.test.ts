@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { LogIndex, MemberId, Term } from "../../../src/base/brand.ts";
+import { spaceRules } from "../../../src/member/space/spaceRules.ts";
 import { LogCompaction } from "../../../src/member/store/logCompaction.ts";
 import type { PeerStatus } from "../../../src/raft/node.ts";
 import { type Entry, EntryKind, type Membership } from "../../../src/raft/types.ts";
@@ -41,7 +42,7 @@ class Fixture {
       preferSnapshots: () => {},
     };
     const parts = { raft, log: this.log, bounds, idleTicksMax: 5, applied: LogIndex(applied) };
-    this.compaction = new LogCompaction(parts);
+    this.compaction = new LogCompaction({ ...parts, rules: spaceRules });
     return this.compaction;
   }
 

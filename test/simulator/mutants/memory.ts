@@ -22,9 +22,9 @@ export const memoryMutants: readonly Mutant[] = [
   {
     name: "a full index never has space again",
     trap,
-    file: "src/member/store/memoryAlarm.ts",
+    file: "src/member/space/indexLimit.ts",
     find: "this.isFull = isReached(index, wasFull);",
-    replace: "this.isFull ||= used >= limit;",
+    replace: "this.isFull ||= isReached(index, false);",
   },
   {
     name: "a pause in applying does not end when the store has caught up",

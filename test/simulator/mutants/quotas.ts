@@ -43,9 +43,9 @@ export const quotaMutants: readonly Mutant[] = [
   {
     name: "an early compaction ignores the minimum retention",
     trap,
-    file: "src/member/store/earlyCompactor.ts",
-    find: `Math.min(wanted, allowed)`,
-    replace: `wanted`,
+    file: "src/member/space/compactionPolicy.ts",
+    find: `Math.min(Math.max(partEnd, demand.revisionMin), allowedRevision)`,
+    replace: `Math.max(partEnd, demand.revisionMin)`,
   },
   {
     name: "the feature level is not saved",

@@ -1,6 +1,6 @@
 // Compacts the oldest history when the store nears a limit or a prefix nears its quota, but keeps
-// what the setting retention-min requires. Every member records its revisions. The leader compacts
-// for quotas, and each voter for its own memory and disk.
+// what the setting retention-min requires. Every member records its revisions for that.
+// compactionPolicy.ts decides.
 
 import { type EtcdError, errCompacted } from "../../base/errors.ts";
 import type { Task } from "../../base/task.ts";
@@ -11,41 +11,27 @@ import type { ClockMonitor } from "../clockMonitor.ts";
 import type { MemberContext } from "../context.ts";
 import { logTexts } from "../logTexts.ts";
 import type { Job } from "../scheduler.ts";
-import type { Space } from "./space.ts";
 import {
-  isPrefixShort,
-  needsCompaction,
-  type SpaceLimit,
-  type SpaceLimitName,
-} from "./spaceLimits.ts";
+  type Demand,
+  demandsCompaction,
+  type Floors,
+  initialPace,
+  lowerFloors,
+  pauseCompactions,
+  planCompaction,
+} from "./compactionPolicy.ts";
+import type { Space } from "./space.ts";
+import { isPrefixShort } from "./spaceLimits.ts";
 
-/** The share of the retained revisions to compact first. It doubles while that is not enough. */
-const firstPart = 0.25;
-/** With only the minimum left, the next compaction waits for this time or for this much growth. */
-const pauseMs = 10_000;
-const pauseGrowthShare = 0.02;
-/** From this share of a limit on, even a little space is worth a compaction. */
-const alwaysShortShare = 0.9;
 const samplesPerMinimum = 20;
 const keysPerStep = 256;
 
 export interface EarlyCompactorParts {
-  readonly space: Pick<Space, "historyLimits">;
+  readonly space: Pick<Space, "plan">;
   readonly clocks: ClockMonitor;
   /** Waits until the state is as new as the leader's. `isCurrent` is false if that has failed. */
   readonly catchUp: (done: (isCurrent: boolean) => void) => void;
   readonly compact: (revision: number, done: (error: EtcdError | undefined) => void) => void;
-}
-
-/** A limit that is nearly reached. */
-interface Demand {
-  /** It is either the quota of a prefix, or a limit of the whole store. */
-  readonly prefix?: string;
-  readonly limit?: SpaceLimitName;
-  readonly quota: number;
-  readonly used: number;
-  /** The compaction of an earlier revision frees nothing for it. */
-  readonly revisionMin: number;
 }
 
 export class EarlyCompactor {
@@ -61,12 +47,9 @@ export class EarlyCompactor {
   readonly #searched = new WeakMap<PrefixQuota, { epoch: number; revisionMin: number }>();
   readonly #search: Job;
 
-  /** The least share of a limit that was used since a compaction left only the minimum. */
-  readonly #floors = new Map<SpaceLimitName, number>();
-
-  #part = firstPart;
+  #floors: Floors = {};
+  #pace = initialPace;
   #isCompacting = false;
-  #pause: { readonly untilMs: number; leastShare: number } | undefined;
 
   constructor(minimum: Retention, context: MemberContext, parts: EarlyCompactorParts) {
     this.#minimum = minimum;
@@ -88,81 +71,66 @@ export class EarlyCompactor {
    * @param isCurrent whether a follower has just caught up with the leader.
    */
   check(isCurrent = false): void {
-    const { identity, ports, raft, state } = this.#context;
+    const { identity, ports, raft, state, spaceRules } = this.#context;
     const { store } = state.current;
     const nowMs = ports.clock.nowMs();
     this.#sample(nowMs);
     if (this.#isCompacting || !store.compactionSettled) return;
     if (!raft.membership.voters.includes(identity.id)) return;
 
-    const oldest = Math.max(1, store.compactedRevision);
-    const demands: Demand[] = this.#parts.space.historyLimits
-      .filter((limit) => this.#needsCompaction(limit))
+    const oldestRevision = Math.max(1, store.compactedRevision);
+    const limitDemands = this.#observeLimits(oldestRevision);
+    if (limitDemands.length === 0 && this.#fullPrefixes.length === 0) {
+      this.#pace = initialPace;
+      return;
+    }
+
+    const { step, pace, floors } = planCompaction(spaceRules, {
+      demands: [...limitDemands, ...this.#listPrefixDemands(oldestRevision)],
+      oldestRevision,
+      allowedRevision: this.#allowedRevision(nowMs),
+      revision: store.revision,
+      nowMs,
+      isCurrent: isCurrent || raft.role === "leader",
+      pace: this.#pace,
+      floors: this.#floors,
+    });
+    this.#pace = pace;
+    this.#floors = floors;
+    if (step === "catchUp") this.#catchUp();
+    else if (step !== "wait") this.#compact(step.revision, step.demand);
+  }
+
+  #observeLimits(oldestRevision: number): readonly Demand[] {
+    const limits = this.#parts.space.plan.historyLimits;
+    const isLeader = this.#context.raft.role === "leader";
+    const floors = lowerFloors(this.#floors, limits);
+    this.#floors = floors;
+    return limits
+      .filter((limit) => demandsCompaction(limit, { floors, isLeader }))
       .map(({ name: limit, bytes: quota, usedBytes: used }) => ({
         limit,
         quota,
         used,
-        revisionMin: oldest + 1,
+        revisionMin: oldestRevision + 1,
       }));
-    if (demands.length === 0 && this.#fullPrefixes.length === 0) {
-      this.#part = firstPart;
-      this.#pause = undefined;
-      return;
-    }
-    for (const quota of this.#fullPrefixes) {
-      const { prefix, bytesMax, usedBytes: used, staleEpoch } = quota;
-      const found = this.#searched.get(quota);
-      if (found?.epoch === staleEpoch && found.revisionMin > oldest) {
-        demands.push({ prefix, quota: bytesMax, used, revisionMin: found.revisionMin });
-      }
-    }
-
-    const allowed = this.#allowedRevision(nowMs);
-    const [demand] = demands
-      .filter(({ revisionMin }) => revisionMin <= allowed)
-      .sort((a, b) => shareOf(b) - shareOf(a));
-    if (demand === undefined) return;
-
-    const pause = this.#pause;
-    const share = shareOf(demand);
-    if (pause !== undefined && nowMs < pause.untilMs) {
-      pause.leastShare = Math.min(pause.leastShare, share);
-      if (share < pause.leastShare + pauseGrowthShare) return;
-    }
-
-    // A follower that lags may have a minimum that has been raised since.
-    if (raft.role !== "leader" && !isCurrent) {
-      this.#isCompacting = true;
-      this.#parts.catchUp((hasCaughtUp) => {
-        this.#isCompacting = false;
-        if (hasCaughtUp) this.check(true);
-      });
-      return;
-    }
-
-    const partEnd = oldest + Math.ceil(this.#part * (store.revision - oldest));
-    const wanted = Math.max(partEnd, demand.revisionMin);
-    this.#part = Math.min(1, 2 * this.#part);
-    this.#pause = wanted < allowed ? undefined : { untilMs: nowMs + pauseMs, leastShare: share };
-    if (wanted >= allowed && demand.limit !== undefined) this.#floors.set(demand.limit, share);
-    this.#compact(Math.min(wanted, allowed), demand);
   }
 
-  /** If live keys fill the space, history may take half of what the last compaction has left. */
-  #needsCompaction(limit: SpaceLimit): boolean {
-    const { name, bytes, usedBytes } = limit;
-    if (!needsCompaction(limit)) {
-      this.#floors.delete(name);
-      return false;
-    }
-    if (name === "quota") return this.#context.raft.role === "leader";
+  #listPrefixDemands(oldestRevision: number): readonly Demand[] {
+    return this.#fullPrefixes.flatMap((quota) => {
+      const { prefix, bytesMax, usedBytes: used, staleEpoch } = quota;
+      const found = this.#searched.get(quota);
+      if (found?.epoch !== staleEpoch || found.revisionMin <= oldestRevision) return [];
+      return { prefix, quota: bytesMax, used, revisionMin: found.revisionMin };
+    });
+  }
 
-    const floor = this.#floors.get(name);
-    if (floor === undefined) return true;
-
-    const share = usedBytes / bytes;
-    this.#floors.set(name, Math.min(floor, share));
-    return share >= Math.min((floor + 1) / 2, alwaysShortShare);
+  #catchUp(): void {
+    this.#isCompacting = true;
+    this.#parts.catchUp((hasCaughtUp) => {
+      this.#isCompacting = false;
+      if (hasCaughtUp) this.check(true);
+    });
   }
 
   #needsSearch(quota: PrefixQuota): boolean {
@@ -207,7 +175,7 @@ export class EarlyCompactor {
   }
 
   #compact(revision: number, demand: Demand): void {
-    const { ports, counters } = this.#context;
+    const { ports, counters, spaceRules } = this.#context;
     const { limit, quota, used } = demand;
     const minimum = retention.format(this.#minimum);
     const fields = { revision, limit: limit ?? "quota", quota, used, "retention-min": minimum };
@@ -219,7 +187,7 @@ export class EarlyCompactor {
       if (error === undefined) {
         counters.earlyCompactions++;
       } else if (error !== errCompacted) {
-        this.#pause = { untilMs: ports.clock.nowMs() + pauseMs, leastShare: shareOf(demand) };
+        this.#pace = pauseCompactions(spaceRules, this.#pace, demand, ports.clock.nowMs());
         ports.log.warn("failed to compact history early", { revision, error: error.message });
       }
     });
@@ -232,5 +200,3 @@ function describeDemand({ prefix, limit }: Demand): string {
   }
   return limit === "quota" ? logTexts.earlyCompaction : logTexts.earlyCompactionForSpace;
 }
-
-const shareOf = ({ used, quota }: Demand): number => used / quota;

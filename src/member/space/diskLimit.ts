@@ -1,4 +1,4 @@
-// Keeps a reserve on the disk, so that the log, compactions, deletions and settings always fit.
+// Measures the disk, which keeps a reserve for the log, compactions, deletions and settings.
 //
 // A member that has reached the reserve reports that to its peers, and every member rejects the
 // writes that take space while too many voters have (fullVoters.ts). This is no alarm: only the
@@ -13,35 +13,8 @@ import { sendMessage } from "../peer/messageFrame.ts";
 import type { PeerMessage } from "../peer/messages.ts";
 import type { FreeSpace } from "../ports.ts";
 import { FullVoters, fullReportEveryMs } from "./fullVoters.ts";
-import type { LogRoom } from "./logCompaction.ts";
-import {
-  computeReserveBytes,
-  diskReserveBytes,
-  isReached,
-  type SpaceLimit,
-} from "./spaceLimits.ts";
-
-/** A smaller store has nothing to free, and its file system may wrongly report no space. */
-const limitBytesMin = 4 << 20;
-/** With less free space than this for each member on a disk, space is tight. */
-const tightBytes = 128 << 20;
-/** With less than this, two further segments of the log would take the disk to its reserve. */
-const scarceBytes = diskReserveBytes + (32 << 20);
-/** With less than this share of the reserve free, other files or the log have taken it. */
-const takenReserveShare = 1 / 3;
-/** A write takes space in the log and in the store, whose pages may be half empty. */
-const bytesPerWrittenByte = 4;
-/** This much may always be in progress, and the store may grow by it between two measurements. */
-const slackBytes = 1 << 20;
-/** The free space is measured early when writes have taken this share of what was left. */
-const measuredGrowthShare = 1 / 16;
-const measureEveryMs = 1_000;
-/** Space that other files have taken costs history only after one to two of these periods. */
-const patienceMs = 300_000;
-/** A store that has grown by this factor meanwhile is a cause itself, as with a shared disk. */
-const ownGrowthFactor = 1.25;
-/** Below its limit, a member only repeats which disk it uses. */
-const usualReportEveryMs = 10_000;
+import { type DiskFacts, divideDisk, isMeasurementDue, reachesReserve } from "./spacePolicy.ts";
+import type { SpaceRules } from "./spaceRules.ts";
 
 interface Period {
   readonly sinceMs: number;
@@ -55,39 +28,35 @@ const newPeriod = (sinceMs: number): Period => ({
   leastUsedBytes: Infinity,
 });
 
-export class DiskLimit implements SpaceLimit {
-  readonly name = "disk";
-  /** The size that the store may reach. */
-  bytes = Infinity;
+export class DiskLimit {
   /** Whether this member has reached the reserve. */
   isReached = false;
   /** Whether so many voters have reached it that writes which take space are rejected. */
   rejectsWrites = false;
-  /** The last measurement. */
-  free: FreeSpace = { storeBytes: Infinity, logBytes: Infinity };
   /** The size of the store at the last check. */
   size: EngineSize;
 
   readonly #context: MemberContext;
   readonly #isDiskFull: () => boolean;
-  readonly #scale: number;
+  readonly #rules: SpaceRules;
   readonly #fullVoters: FullVoters;
   /** The peers that have their store on the same disk. */
   readonly #sharingPeers = new Set<MemberId>();
   /** When each connected peer was last sent the current state. */
   readonly #reportedMs = new Map<MemberId, number>();
 
-  #reserveBytes = 0;
+  #free: FreeSpace = { storeBytes: Infinity, logBytes: Infinity };
+  #shares = { limitBytes: Infinity, reserveBytes: 0 };
   #lastMeasured = { ms: -Infinity, applied: -1, inUseBytes: 0, putBytes: 0 };
   #isMeasuring = false;
   #period = newPeriod(-Infinity);
   #previousPeriod = this.#period;
 
   constructor(context: MemberContext, isDiskFull: () => boolean) {
-    const { identity, ports, settings } = context;
+    const { identity, ports } = context;
     this.#context = context;
     this.#isDiskFull = isDiskFull;
-    this.#scale = settings.thresholds.diskScale?.bytes ?? 1;
+    this.#rules = context.spaceRules;
     this.#fullVoters = new FullVoters(identity.id, ports.clock);
     this.size = ports.backend.engine.size();
   }
@@ -103,34 +72,22 @@ export class DiskLimit implements SpaceLimit {
     return [identity.id, ...peers];
   }
 
-  /** The limit for keeping history. It is infinite while free pages would not restore writes. */
-  get historyLimit(): SpaceLimit {
-    const { name, usedBytes } = this;
-    if (this.#isReserveTaken) return { name, usedBytes, bytes: Infinity };
-
-    const now = this.#period;
-    const before = this.#previousPeriod;
-    const leastUsedBytes = Math.min(now.leastUsedBytes, before.leastUsedBytes);
-    if (usedBytes >= ownGrowthFactor * leastUsedBytes) return this;
-
-    const bytes = Math.max(this.bytes, now.highestLimitBytes, before.highestLimitBytes);
-    return { name, usedBytes, bytes };
+  get facts(): DiskFacts {
+    const [now, before] = [this.#period, this.#previousPeriod];
+    return {
+      ...this.#shares,
+      free: this.#free,
+      stores: this.sharingMembers.length,
+      isFull: this.#isDiskFull(),
+      isAtReserve: this.isReached,
+      highestLimitBytes: Math.max(now.highestLimitBytes, before.highestLimitBytes),
+      leastUsedBytes: Math.min(now.leastUsedBytes, before.leastUsedBytes),
+    };
   }
 
-  get isStoreTight(): boolean {
-    return this.#isTight(this.free.storeBytes);
-  }
-
-  get logRoom(): LogRoom {
-    if (!this.#isTight(this.free.logBytes)) return "ample";
-    if (this.isReached) return "none";
-    return this.#isTight(this.free.logBytes, scarceBytes) ? "scarce" : "tight";
-  }
-
-  /** Whether the writes in progress may reach the reserve, so that further ones must wait. */
-  mustWait(bytesInProgress: number): boolean {
-    const roomBytes = Math.max(this.bytes - this.usedBytes, this.#scale * slackBytes);
-    return !this.isReached && bytesPerWrittenByte * bytesInProgress > roomBytes;
+  /** See `ProgressFacts.diskLeftBytes`. */
+  get leftBytes(): number {
+    return this.isReached ? Infinity : this.#shares.limitBytes - this.usedBytes;
   }
 
   onReport(from: MemberId, { isReached, diskId }: PeerMessage<"diskReserve">): void {
@@ -157,56 +114,40 @@ export class DiskLimit implements SpaceLimit {
     this.#checkReserve();
   }
 
-  /** Free pages are of no use if the log cannot continue, or if the store cannot reuse them. */
-  get #isReserveTaken(): boolean {
-    if (this.#isDiskFull()) return true;
-    const isSmall = this.usedBytes < this.#scale * limitBytesMin;
-    return !isSmall && this.free.storeBytes < takenReserveShare * this.#reserveBytes;
-  }
-
-  #isTight(freeBytes: number, belowBytes = tightBytes): boolean {
-    return freeBytes < this.#scale * belowBytes * this.sharingMembers.length;
-  }
-
-  /** An idle member with ample space does not measure. */
   #isMeasurementDue(): boolean {
     const { ports, state } = this.#context;
     const { ms, applied, inUseBytes, putBytes } = this.#lastMeasured;
     // The log also grows while a compaction keeps the store small.
     const loggedBytes = state.current.store.counters.putBytes - putBytes;
-    const grownBytes = Math.max(this.size.inUseBytes - inUseBytes, loggedBytes);
-    const leastLeftBytes = Math.min(this.bytes - this.size.inUseBytes, this.free.logBytes);
-    const leftBytes = leastLeftBytes / this.sharingMembers.length;
-    const grownBytesMax = Math.max(this.#scale * slackBytes, measuredGrowthShare * leftBytes);
-    if (grownBytes > grownBytesMax) return true;
-    if (ports.clock.nowMs() - ms < measureEveryMs) return false;
-
-    const isTight = this.#isTight(Math.min(this.free.storeBytes, this.free.logBytes));
-    return applied !== state.current.applied || isTight || this.isReached;
+    return isMeasurementDue(this.#rules, {
+      disk: this.facts,
+      inUseBytes: this.size.inUseBytes,
+      agoMs: ports.clock.nowMs() - ms,
+      grownBytes: Math.max(this.size.inUseBytes - inUseBytes, loggedBytes),
+      isIdle: applied === state.current.applied,
+    });
   }
 
   #onMeasured(free: FreeSpace, allocatedBytes: number): void {
-    const { ports, settings } = this.#context;
     const spaceBytes = allocatedBytes + free.storeBytes;
-    const usualBytes = this.#scale * diskReserveBytes * this.sharingMembers.length;
     this.#isMeasuring = false;
-    this.free = free;
-    this.#reserveBytes = computeReserveBytes(spaceBytes, usualBytes);
-    this.bytes = Math.max(this.#scale * limitBytesMin, spaceBytes - this.#reserveBytes);
+    this.#free = free;
+    this.#shares = divideDisk(this.#rules, { spaceBytes, stores: this.sharingMembers.length });
 
-    const nowMs = ports.clock.nowMs();
-    if (nowMs - this.#period.sinceMs >= (settings.thresholds.diskScale?.time ?? 1) * patienceMs) {
+    const nowMs = this.#context.ports.clock.nowMs();
+    if (nowMs - this.#period.sinceMs >= this.#rules.ms.patience) {
       this.#previousPeriod = this.#period;
       this.#period = newPeriod(nowMs);
     }
-    this.#period.highestLimitBytes = Math.max(this.#period.highestLimitBytes, this.bytes);
+    const { limitBytes } = this.#shares;
+    this.#period.highestLimitBytes = Math.max(this.#period.highestLimitBytes, limitBytes);
     this.#period.leastUsedBytes = Math.min(this.#period.leastUsedBytes, this.usedBytes);
     this.#checkReserve();
   }
 
   #checkReserve(): void {
     const wasReached = this.isReached;
-    this.isReached = isReached(this, wasReached) || this.#isReserveTaken;
+    this.isReached = reachesReserve(this.#rules, this.facts, this.usedBytes);
     if (this.isReached !== wasReached) this.#reportedMs.clear();
     this.#report();
     this.#checkVoters();
@@ -215,7 +156,7 @@ export class DiskLimit implements SpaceLimit {
   #report(): void {
     const { identity, ports, raft } = this.#context;
     const nowMs = ports.clock.nowMs();
-    const everyMs = this.isReached ? fullReportEveryMs : usualReportEveryMs;
+    const everyMs = this.isReached ? fullReportEveryMs : this.#rules.intervalMs.usualReport;
     const diskId = ports.disk?.id ?? 0;
 
     for (const peer of everyMember(raft.membership)) {
@@ -238,6 +179,6 @@ export class DiskLimit implements SpaceLimit {
 
     this.rejectsWrites = rejects;
     const message = rejects ? logTexts.diskShort : logTexts.diskNoLongerShort;
-    rateLimitedLog.warn(message, message, { used: this.usedBytes, limit: this.bytes });
+    rateLimitedLog.warn(message, message, { used: this.usedBytes, limit: this.#shares.limitBytes });
   }
 }

@@ -10,7 +10,7 @@ import type { MemberContext } from "../context.ts";
 import { sendMessage } from "../peer/messageFrame.ts";
 import type { PeerMessage } from "../peer/messages.ts";
 import type { ProposalCompletion, Shortage } from "../service.ts";
-import { leaseBytes, type MemoryAlarm } from "./memoryAlarm.ts";
+import { type IndexLimit, leaseBytes } from "./indexLimit.ts";
 import type { Quota } from "./quota.ts";
 
 /**
@@ -44,7 +44,7 @@ interface Resource {
 export class Capacity {
   readonly #context: MemberContext;
   readonly #quota: Quota;
-  readonly #memory: MemoryAlarm;
+  readonly #memory: IndexLimit;
 
   /** The limits of the peers' indexes, and what they were last sent about this member's. */
   readonly #peerLimits = new Map<MemberId, number>();
@@ -54,7 +54,7 @@ export class Capacity {
   #pendingCount = 0;
   #totals = { ms: Number.NEGATIVE_INFINITY, bytesMax: 0, usedBytes: 0, otherShare: 1 };
 
-  constructor(context: MemberContext, quota: Quota, memory: MemoryAlarm) {
+  constructor(context: MemberContext, quota: Quota, memory: IndexLimit) {
     this.#context = context;
     this.#quota = quota;
     this.#memory = memory;
@@ -233,12 +233,12 @@ export class Capacity {
   }
 
   #storage(): Resource {
-    const { bytes, usedBytes } = this.#quota.limit;
+    const { bytes, usedBytes, creditBytes } = this.#quota.limit;
     const keysBytes = usedBytes - this.#leasesBytes({ bytesPerLease: storedLeaseBytes });
     const { otherShare, usedBytes: countedBytes } = this.#totals;
     return {
       limitBytes: bytes,
-      usedBytes: usedBytes - this.#quota.reclaimableBytes,
+      usedBytes: usedBytes - creditBytes,
       otherBytes: Math.max(0, Math.min(keysBytes - countedBytes, otherShare * keysBytes)),
       bytesPerLease: storedLeaseBytes,
     };

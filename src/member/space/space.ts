@@ -1,25 +1,20 @@
-// Compares a member's data with all of its limits: the quota, the index, and the disk or the
-// memory. It says whether space is short, and predicts when each limit will be reached.
+// Gathers the facts for spacePolicy.ts, and predicts when each limit will be reached.
 
 import { AlarmKind } from "../../protocol/proto/maintenanceCodec.ts";
 import type { MemberContext } from "../context.ts";
+import type { StoreSpace } from "../store/storeMaintenance.ts";
 import type { DiskLimit } from "./diskLimit.ts";
 import { Growth, sampleIntervalMs } from "./growth.ts";
-import type { LogRoom } from "./logCompaction.ts";
-import type { MemoryAlarm } from "./memoryAlarm.ts";
+import type { IndexLimit } from "./indexLimit.ts";
 import {
   isPrefixShort,
-  isShort,
   limitTexts,
   needsCompaction,
   type SpaceLimit,
   type SpaceLimitName,
 } from "./spaceLimits.ts";
-import type { StoreSpace } from "./storeMaintenance.ts";
-import { trickleBytesMax } from "./trickle.ts";
+import { isReserveTaken, planSpace, type SpaceFacts, type SpacePlan } from "./spacePolicy.ts";
 
-/** A row can leave more than half of its pages unused. */
-const paddingPerByteMax = 2;
 /** How long before a limit is reached a warning is logged. */
 const forecastSec = 3_600;
 
@@ -29,13 +24,9 @@ export interface SpaceForecast extends SpaceLimit {
 }
 
 interface SpaceParts {
-  readonly memory: MemoryAlarm;
+  readonly memory: IndexLimit;
   readonly disk: DiskLimit;
 }
-
-/** A disk may be short of space for years, so it counts only if postponed changes could fill it. */
-const isAffectedByTrickle = ({ name, bytes, usedBytes }: SpaceLimit): boolean =>
-  name !== "disk" || bytes - usedBytes < (1 + paddingPerByteMax) * trickleBytesMax;
 
 export class Space implements StoreSpace {
   readonly #context: MemberContext;
@@ -57,15 +48,27 @@ export class Space implements StoreSpace {
     this.#parts = parts;
   }
 
-  /** The limits, as they decide how much history is kept. */
-  get historyLimits(): readonly SpaceLimit[] {
-    return this.#listLimits(this.#parts.disk.historyLimit);
+  get #facts(): SpaceFacts {
+    const { ports, effective, state } = this.#context;
+    const { memory, disk } = this.#parts;
+    return {
+      usedBytes: disk.usedBytes,
+      unwrittenBytes: state.current.unflushedBytes,
+      quotaBytes: effective.quotaBytes,
+      index: memory.limit,
+      disk: ports.disk && disk.facts,
+      isExhausted: this.isExhausted,
+    };
+  }
+
+  get plan(): SpacePlan {
+    return planSpace(this.#context.spaceRules, this.#facts);
   }
 
   /** Those limits that are finite, beginning with the one that will be reached first. */
   get forecasts(): readonly SpaceForecast[] {
     const { disk } = this.#parts;
-    const forecasts = this.#listLimits(disk)
+    const forecasts = this.plan.limits
       .filter(({ bytes }) => Number.isFinite(bytes))
       .map(({ name, bytes, usedBytes }) => {
         // The stores on one disk grow at the same rate.
@@ -100,21 +103,19 @@ export class Space implements StoreSpace {
   /** Whether free pages in the store would not return the reserve of the disk. */
   get isDiskReserveTaken(): boolean {
     const { disk } = this.#parts;
-    return disk.isReached && disk.historyLimit.bytes === Infinity;
+    return disk.isReached && isReserveTaken(this.#context.spaceRules, disk.facts, disk.usedBytes);
   }
 
   /** Whether history takes space that is needed. */
   get isShort(): boolean {
-    return this.#isShortWith(0, this.#listLimits(this.#parts.disk));
+    return this.plan.isShort || this.#isPrefixShort;
   }
 
   /** The result is cached: the writer asks in every turn, and there may be thousands of prefixes. */
   get mayBeShort(): boolean {
-    const { applied, unflushedBytes } = this.#context.state.current;
+    const { applied } = this.#context.state.current;
     if (applied !== this.#lastCheck.applied) {
-      const limits = this.#listLimits(this.#parts.disk).filter(isAffectedByTrickle);
-      const mayBeShort = this.#isShortWith(paddingPerByteMax * unflushedBytes, limits);
-      this.#lastCheck = { applied, mayBeShort };
+      this.#lastCheck = { applied, mayBeShort: !this.plan.mayPostpone || this.#isPrefixShort };
     }
     return this.#lastCheck.mayBeShort;
   }
@@ -122,14 +123,6 @@ export class Space implements StoreSpace {
   get isExhausted(): boolean {
     const { alarms } = this.#context.state.current;
     return alarms.list(AlarmKind.noSpace).length > 0 || this.#parts.disk.rejectsWrites;
-  }
-
-  get fileBytesMax(): number {
-    return Math.min(this.#context.effective.quotaBytes, this.#parts.disk.bytes);
-  }
-
-  get logRoom(): LogRoom {
-    return this.#parts.disk.logRoom;
   }
 
   tick(): void {
@@ -140,9 +133,7 @@ export class Space implements StoreSpace {
     if (nowMs - this.#sampledMs < sampleIntervalMs) return;
 
     this.#sampledMs = nowMs;
-    for (const { name, usedBytes } of this.#listLimits(this.#parts.disk)) {
-      this.#growths[name].note(nowMs, usedBytes);
-    }
+    for (const { name, usedBytes } of this.plan.limits) this.#growths[name].note(nowMs, usedBytes);
 
     const [first] = this.forecasts;
     if (first === undefined || first.secondsLeft > forecastSec || first.secondsLeft === 0) return;
@@ -156,23 +147,7 @@ export class Space implements StoreSpace {
     });
   }
 
-  #listLimits(diskLimit: SpaceLimit): readonly SpaceLimit[] {
-    const { ports, effective } = this.#context;
-    const { memory, disk } = this.#parts;
-    const { usedBytes } = disk;
-    const index = memory.limit;
-    return [
-      { name: "quota", bytes: effective.quotaBytes, usedBytes },
-      index,
-      ports.disk === undefined ? { name: "memory", bytes: index.bytes, usedBytes } : diskLimit,
-    ];
-  }
-
-  /** @param paddingBytes what the store may grow by, beyond the size of the applied changes. */
-  #isShortWith(paddingBytes: number, limits: readonly SpaceLimit[]): boolean {
-    if (this.isExhausted || this.#context.state.current.store.quotas.all.some(isPrefixShort)) {
-      return true;
-    }
-    return limits.some((limit) => isShort(limit, limit.name === "index" ? 0 : paddingBytes));
+  get #isPrefixShort(): boolean {
+    return this.#context.state.current.store.quotas.all.some(isPrefixShort);
   }
 }

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { silentLog } from "../../../src/base/ports.ts";
-import { DiskSpace } from "../../../src/member/store/diskSpace.ts";
+import { DiskSpace } from "../../../src/member/space/diskSpace.ts";
 
 test("a member with a full disk rejects writes, except those that still fit into the log", () => {
   const full = { log: false, store: false };

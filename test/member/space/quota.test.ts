@@ -5,7 +5,9 @@ import { MemberId, noLease, noMember } from "../../../src/base/brand.ts";
 import { type EtcdError, errNoSpace, errTimeout } from "../../../src/base/errors.ts";
 import { type Log, silentLog } from "../../../src/base/ports.ts";
 import type { QuotaSettings } from "../../../src/member/settings.ts";
-import { Quota, rejectedMax } from "../../../src/member/store/quota.ts";
+import { NoSpaceAlarm, waitersMax } from "../../../src/member/space/noSpaceAlarm.ts";
+import { Quota } from "../../../src/member/space/quota.ts";
+import { judgeWrite } from "../../../src/member/space/writePolicy.ts";
 import { encodeTxnRequest } from "../../../src/protocol/proto/encodeRequests.ts";
 import type { RequestOp } from "../../../src/protocol/proto/kv.ts";
 import {
@@ -34,6 +36,7 @@ class Fixture {
   readonly text: string[] = [];
   readonly rejected: string[] = [];
   readonly quota: Quota;
+  readonly alarm: NoSpaceAlarm;
 
   constructor(
     bytes: number,
@@ -45,36 +48,45 @@ class Fixture {
     this.quota = new Quota(
       { bytes, isManual: false, ...settings },
       {
-        self,
         clock: { nowMs: () => this.nowMs },
         log,
         storeBytes: () => this.storeBytes,
         unflushedBytes: () => 0,
-        raised: () => this.raised,
-        isOrphaned: (member) => member === this.leftBehind,
-        setAlarm: ({ member, isOn }, done) => {
-          if (!this.isLed) return;
-          if (this.error === undefined) {
-            this.raised = this.raised.filter((one) => one !== member);
-            if (isOn) this.raised.push(member);
-          }
-          done(this.error);
-        },
+        creditBytes: () => 0,
       },
     );
+    const limit = { name: "index", bytes: Infinity, usedBytes: 0 } as const;
+    this.alarm = new NoSpaceAlarm({
+      self,
+      log,
+      quota: this.quota,
+      index: { limit, isFull: false, stopsWrites: false, wasNearlyFull: false },
+      raised: () => this.raised,
+      isOrphaned: (member) => member === this.leftBehind,
+      setAlarm: ({ member, isOn }, done) => {
+        if (!this.isLed) return;
+        if (this.error === undefined) {
+          this.raised = this.raised.filter((one) => one !== member);
+          if (isOn) this.raised.push(member);
+        }
+        done(this.error);
+      },
+    });
   }
 
   holds(storeBytes: number): this {
     this.storeBytes = storeBytes;
-    this.quota.onWritten();
+    this.quota.measure();
     this.quota.tick();
+    this.alarm.tick();
     return this;
   }
 
   request(bytes: number): boolean {
-    if (this.quota.hasSpace(bytes)) return true;
-    this.quota.reject((error) => this.rejected.push(error.message));
-    return false;
+    const verdict = judgeWrite({ quota: this.quota.limit, isDiskShort: false }, bytes);
+    if (verdict === "alarm") this.alarm.raise(() => this.rejected.push(full));
+    if (verdict === "reject") this.rejected.push(full);
+    return verdict === "admit";
   }
 }
 
@@ -135,14 +147,14 @@ test("calls waiting for NOSPACE are limited, and all complete when the member st
   const fixture = new Fixture(1_000).holds(950);
   fixture.isLed = false;
 
-  for (let i = 0; i < rejectedMax; i++) fixture.request(100);
+  for (let i = 0; i < waitersMax; i++) fixture.request(100);
   assert.equal(fixture.rejected.length, 0);
 
   fixture.request(100);
   assert.equal(fixture.rejected.length, 1);
 
-  fixture.quota.rejectAll();
-  assert.equal(fixture.rejected.length, rejectedMax + 1);
+  fixture.alarm.releaseWaiters();
+  assert.equal(fixture.rejected.length, waitersMax + 1);
 });
 
 test("the NOSPACE alarm of a removed member is cleared, but that of a current member is kept", () => {
