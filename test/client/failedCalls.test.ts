@@ -53,7 +53,7 @@ async function createObjects(client: Client) {
   };
 }
 
-/** These methods send no request. */
+/** These methods send no request, or are internal. */
 const localMethods = [
   ...["namespace", "on", "close", "election", "fullKey", "getHeldKey", "watchHeldKey"].map(
     (name) => `client.${name}`,
@@ -61,6 +61,8 @@ const localMethods = [
   "client.queue",
   "client.semaphore",
   ...["stopKeepAlive", "toJSON", "onRenewed", "onLost"].map((name) => `lease.${name}`),
+  "lease.discard",
+  "lease.isLeftToExpire",
 ];
 
 test("every method reports a rejected request as a CallError", async () => {

@@ -125,7 +125,7 @@ async function subjectsOf(client: Client, tx: Transaction): Promise<readonly Sub
     {
       target: await client.lease({ ttl: 600 }),
       methods: { timeToLive: [], revoke: [] },
-      withoutOptions: "stopKeepAlive toJSON onRenewed onLost",
+      withoutOptions: "stopKeepAlive toJSON onRenewed onLost discard isLeftToExpire",
     },
     { target: await client.lock("lock", { ttl: 600 }), methods: { unlock: [] } },
     { target: client.semaphore("s", 1), methods: { acquire: [], tryAcquire: [], run: [run] } },

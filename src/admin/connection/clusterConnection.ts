@@ -4,7 +4,7 @@
 import { unreachable } from "../../base/assert.ts";
 import { EtcdError, errNoLeader, errTimeoutConnectionLost, StatusCode } from "../../base/errors.ts";
 import { durationText } from "../../base/time/duration.ts";
-import { CallError, deadlineExceeded } from "../../client/callError.ts";
+import { CallError, deadlineExceeded, isTimeout } from "../../client/callError.ts";
 import { UserChannel } from "../../client/connection/authChannel.ts";
 import type { Channel, Credentials } from "../../client/connection/channel.ts";
 import { describeEndpointExcess, endpointsMax } from "../../client/connection/channelLimits.ts";
@@ -245,7 +245,7 @@ export class ClusterConnection {
       );
       if (channel instanceof UserChannel) {
         await within(channel.logIn(), { timeoutMs: loginMs }).catch((error) => {
-          throw isLate(error) ? this.timeoutError(Math.max(1, Math.round(loginMs))) : error;
+          throw isTimeout(error) ? this.timeoutError(Math.max(1, Math.round(loginMs))) : error;
         });
       }
       return channel;
@@ -275,11 +275,13 @@ export class ClusterConnection {
       timeLeft(),
       () => channel.unary(path, message, isUnlimited ? { timeoutMs: timerMsMax } : timeLeft()),
       (error) => {
+        // An attempt has all the time that is left.
+        if (isTimeout(error)) return false;
         lastError = error;
         return repeatablePaths.has(path) || this.#mayRetryWrite(error);
       },
     ).catch((error) => {
-      throw isLate(error) ? this.timeoutError(timeoutMs, lastError) : asInEtcdctl(error);
+      throw isTimeout(error) ? this.timeoutError(timeoutMs, lastError) : asInEtcdctl(error);
     });
 
     checkSize("grpc: received", response, this.#settings.responseBytesMax);
@@ -453,9 +455,6 @@ const endpointKey = (endpoint: Endpoint | undefined): string =>
     endpoint?.socketPath,
     endpoint?.tunnel?.isFallback === false ? endpoint.tunnel.url : "",
   ].join();
-
-const isLate = (error: unknown): boolean =>
-  error instanceof EtcdError && error.code === StatusCode.deadlineExceeded;
 
 /** Scripts match etcdctl's message for a lost connection. */
 function asInEtcdctl(error: unknown): unknown {

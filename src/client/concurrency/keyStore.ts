@@ -1,4 +1,5 @@
 // The part of the client that locks and elections use.
+import { asNotApplied } from "../callError.ts";
 import type { CallOptions } from "../connection/channel.ts";
 import type { Bytes, DeleteOptions, KeyRange, RangeOptions } from "../kv/requests.ts";
 import type { DeleteResult, KeyValue, RangeResult } from "../kv/results.ts";
@@ -19,4 +20,19 @@ export interface KeyStore {
   getHeldKey(key: Uint8Array, options: CallOptions): Promise<KeyValue | undefined>;
   /** @internal */
   fullKey(key: Uint8Array): Uint8Array;
+}
+
+/**
+ * Grants a lease as one step of another call. A lease without keys expires unnoticed, so a failure
+ * has no effect that the program could see.
+ */
+export async function grantForCall(
+  client: Pick<KeyStore, "lease">,
+  options: LeaseOptions,
+): Promise<Lease> {
+  try {
+    return await client.lease(options);
+  } catch (error) {
+    throw asNotApplied(error);
+  }
 }

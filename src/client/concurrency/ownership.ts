@@ -122,7 +122,7 @@ export class Ownership implements LeaseDependent {
     this.#stop();
 
     if (deleted) await deleted;
-    if (owns && !lease.lost.aborted) await lease.revoke();
+    if (owns && !lease.lost.aborted) await lease.discard();
   }
 
   /** Records a change of the key that a release must include. */

@@ -16,7 +16,7 @@ import { equalBytes, toLatin1 } from "../../base/bytes.ts";
 import { errLeaseNotFound } from "../../base/errors.ts";
 import { callTagMin, exactAttemptsMax, queueKey, queuePrefix } from "../../base/queueKeys.ts";
 import type { Compare } from "../../protocol/proto/kv.ts";
-import { CallError } from "../callError.ts";
+import { CallError, isTimeout } from "../callError.ts";
 import { retryTransient, within } from "../connection/retry.ts";
 import type { Bytes } from "../kv/requests.ts";
 import type { KeyValue } from "../kv/results.ts";
@@ -180,7 +180,7 @@ export class QueueKey implements QueueLease {
 
   /** Revokes the lease that was granted for this call, after the call has failed. */
   async revoke(): Promise<void> {
-    await this.lease.revoke();
+    await this.lease.discard();
     // The key may have been overwritten without the lease.
     if (this.hasWaited) await this.#client.delete(this.key);
   }
@@ -330,7 +330,7 @@ export class QueueKey implements QueueLease {
     return { isWritten: true, entry: { key, revision, modRevision } };
   }
 
-  /** @returns the current key if the conditions do not hold. */
+  /** @returns the current key if the conditions do not hold, unless it is left to expire. */
   async #deleteIf(
     conditions: Compare[],
     signal: AbortSignal | undefined,
@@ -342,8 +342,18 @@ export class QueueKey implements QueueLease {
         .then(op.delete(this.key))
         .else(op.get(this.key, { keysOnly: true }))
         .commit({ retryForMs: 0 });
-    const result = await retryTransient(attempt, signal);
-    return result.succeeded ? undefined : result.results[0].pairs[0];
+
+    try {
+      const result = await retryTransient(
+        attempt,
+        signal,
+        (error) => !this.lease.isLeftToExpire(error),
+      );
+      return result.succeeded ? undefined : result.results[0].pairs[0];
+    } catch (error) {
+      if (isTimeout(error)) return undefined;
+      throw error;
+    }
   }
 
   #isUnchanged(modRevision: number): Compare {

@@ -7,6 +7,7 @@ import {
   callAborted,
   deadlineExceeded,
   isClosed,
+  isTimeout,
 } from "../callError.ts";
 import { type Duration, toMs } from "../duration.ts";
 import { clampTimeoutMs } from "../numbers.ts";
@@ -19,12 +20,13 @@ const retryMsMin = 20;
 const retryMsMax = 1_000;
 
 /**
- * Whether the error is temporary: the member is unreachable, has no leader or is overloaded, or a
- * proxy has responded in its place. Another attempt may succeed, perhaps on another member.
+ * Whether the error is temporary: the member is unreachable, has no leader, is overloaded or has
+ * not responded in time, or a proxy has responded in its place. Another attempt may succeed, perhaps
+ * on another member.
  */
 export function isTransient(error: unknown): boolean {
   if (!(error instanceof EtcdError) || isClosed(error)) return false;
-  if (error.code === StatusCode.unavailable || isFromProxy(error)) return true;
+  if (error.code === StatusCode.unavailable || isTimeout(error) || isFromProxy(error)) return true;
   return error.code === StatusCode.unknown && error.message.endsWith("too many requests");
 }
 
@@ -58,7 +60,8 @@ export class Backoff {
 }
 
 /**
- * Repeats a call until it succeeds, fails permanently, or `signal` is aborted.
+ * Repeats a call until it succeeds, fails permanently, or `signal` is aborted. The timeout of an
+ * attempt ends only that attempt, so the caller's own limit must be part of the signal.
  * @param isSafe whether the call may be repeated after this temporary error. Default: always.
  */
 export async function retryTransient<T>(

@@ -2,6 +2,7 @@
 
 import type { Compare } from "../../protocol/proto/kv.ts";
 import { isClosed } from "../callError.ts";
+import { grantForCall } from "../concurrency/keyStore.ts";
 import type { Lease } from "../concurrency/lease.ts";
 import { ttlDefault } from "../concurrency/lock.ts";
 import type { CallOptions } from "../connection/channel.ts";
@@ -122,7 +123,7 @@ export class LeaderLoop implements AsyncDisposable {
     // A lost lease can outlive an outage. Its key would block the election for another TTL.
     await this.#resign({ timeoutMs: revokeTimeoutMs, signal });
 
-    const lease = await store.lease({ ttl: this.#ttl, timeoutMs: grantTimeoutMs, signal });
+    const lease = await grantForCall(store, { ttl: this.#ttl, timeoutMs: grantTimeoutMs, signal });
     this.#lease = lease;
     const leadership = await election.campaign(value, { lease, signal });
     this.#leadership = leadership;

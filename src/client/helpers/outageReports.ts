@@ -40,6 +40,4 @@ function classifyOutage({ cause, message }: Error): string {
 }
 
 const isOutage = (error: Error): boolean =>
-  isTransient(error) ||
-  (error instanceof EtcdError &&
-    (error.code === StatusCode.deadlineExceeded || error.code === StatusCode.resourceExhausted));
+  isTransient(error) || (error instanceof EtcdError && error.code === StatusCode.resourceExhausted);

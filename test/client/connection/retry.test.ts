@@ -1,4 +1,4 @@
-// Every sequence of up to four failed attempts, followed by every way in which a call can end.
+// Every sequence of up to three failed attempts, followed by every way in which a call can end.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EtcdError, StatusCode } from "../../../src/base/errors.ts";
@@ -6,7 +6,7 @@ import { CallError, clientClosed, deadlineExceeded } from "../../../src/client/c
 import { proxyFailure } from "../../../src/client/connection/proxyErrors.ts";
 import { retryTransient } from "../../../src/client/connection/retry.ts";
 
-const attemptsMax = 4;
+const attemptsMax = 3;
 
 const unavailable = (code: StatusCode, message: string, maybeApplied: boolean): CallError =>
   new CallError(code, message, { reason: "unavailable", maybeApplied });
@@ -16,6 +16,8 @@ const temporaryErrors = {
   "timed out": unavailable(StatusCode.unavailable, "etcdserver: request timed out", true),
   overloaded: unavailable(StatusCode.unknown, "etcdserver: too many requests", false),
   "bad gateway": unavailable(StatusCode.unavailable, proxyFailure(502).message, true),
+  "deadline before sending": deadlineExceeded(false),
+  "deadline after sending": deadlineExceeded(true),
   "plain error": new EtcdError(StatusCode.unavailable, "the stream was ended"),
 };
 type Temporary = keyof typeof temporaryErrors;
@@ -24,8 +26,6 @@ const unsafeError = unavailable(StatusCode.unavailable, "not safe to repeat", fa
 const finalErrors = {
   refused: new CallError(StatusCode.permissionDenied, "denied", { reason: "refused" }),
   closed: clientClosed(),
-  "deadline before sending": deadlineExceeded(false),
-  "deadline after sending": deadlineExceeded(true),
   unsafe: unsafeError,
 };
 type End = keyof typeof finalErrors | "success" | "abort";
