@@ -1,5 +1,5 @@
-// The only member of a cluster without a data directory. Its store ends with its thread, so a
-// restart needs its whole log. It keeps that log for as long as its memory budget allows.
+// Keeps the log of a member without a data directory within its memory budget. The store of such a
+// member ends with its thread, so a restart needs its whole log, or a snapshot from a peer.
 
 import type { MemoryAccounts } from "../../base/memory/memoryAccounts.ts";
 import { StartError } from "../../base/startError.ts";
@@ -8,24 +8,34 @@ import { LogFault, type RaftLog } from "../../storage/wal/log.ts";
 import { sectorBytes } from "../../storage/wal/record.ts";
 
 /** The entries' data may take this share of the budget, and so may the padding of their writes. */
-const completeLogShare = 1 / 8;
-/** The share for each bound of an incomplete log, which only helps members that are added later. */
+const growthShare = 1 / 8;
+/** The share of the entries that are kept for peers that lag. */
+const marginShare = 1 / 32;
+/** The share for each bound of a lone member's incomplete log, which only helps later members. */
 const incompleteLogShare = 1 / 64;
 
-/** @param usual the bounds of a member that has peers or a disk. */
-export function createLoneBounds(
+/**
+ * @param usual the bounds of a member that has a disk.
+ * @param isLone whether no peer could send a snapshot. The member then keeps its whole log for as
+ * long as its budget allows.
+ */
+export function createBoundsInMemory(
   usual: CompactionBounds,
-  log: RaftLog,
-  memory: MemoryAccounts,
+  { log, memory, isLone }: { log: RaftLog; memory: MemoryAccounts; isLone: boolean },
 ): CompactionBounds {
   const computeShare = (share: number, unitBytes: number): number =>
     Math.floor((share * memory.budget.bytes) / unitBytes);
-  const limitMargin = (usualBound: number, unitBytes = 1): number =>
-    Math.min(usualBound, computeShare(incompleteLogShare, unitBytes));
-  const limitGrowth = (usualBound: number, unitBytes = 1): number =>
-    log.firstIndex() === 1
-      ? computeShare(completeLogShare, unitBytes)
-      : limitMargin(usualBound, unitBytes);
+
+  function limitMargin(usualBound: number, unitBytes = 1): number {
+    const share = isLone ? incompleteLogShare : marginShare;
+    return Math.min(usualBound, computeShare(share, unitBytes));
+  }
+
+  function limitGrowth(usualBound: number, unitBytes = 1): number {
+    const bound = computeShare(growthShare, unitBytes);
+    if (!isLone) return Math.min(usualBound, bound);
+    return log.firstIndex() === 1 ? bound : limitMargin(usualBound, unitBytes);
+  }
 
   // The budget can change while the member runs.
   return {

@@ -1,8 +1,9 @@
-// The only member of a cluster in memory: its log is limited by its budget.
+// The log of a member in memory is limited by its budget.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Cluster } from "../../src/cluster/cluster.ts";
 import { SharedDisk, type SharedFiles } from "../../src/storage/wal/sharedDisk.ts";
+import { retryTransient } from "../support/turns.ts";
 
 const mib = 1 << 20;
 
@@ -26,6 +27,23 @@ test("a lone member restarts until its log outgrows its share of the budget", as
   await assert.rejects(putAndRestart(30), needsDisk);
   assert.equal(cluster.member(0).state, "failed");
   await assert.rejects(cluster.member(0).restart(), needsDisk);
+});
+
+test("a member with peers shortens its log to its share of the budget", async () => {
+  await using cluster = await Cluster.start({ members: 3, memoryBudgetBytes: 3 * 64 * mib });
+  const client = cluster.client({ retryForMs: 60_000 });
+  const value = "x".repeat(mib);
+  for (let i = 0; i < 22; i++) await client.put("key", value, { timeoutMs: 60_000 });
+
+  // With its whole log, it would need no snapshot.
+  const follower = cluster.members.find(({ role }) => role === "follower") ?? assert.fail();
+  await follower.kill();
+  await follower.restart();
+
+  await retryTransient(async () => {
+    const page = await fetch(`http://${follower.endpoint}/metrics`);
+    assert.match(await page.text(), /^etcd_network_snapshot_receive_success\S* [1-9]/m);
+  }, "the member receives a snapshot");
 });
 
 test("a log in memory reuses and clears the memory of removed segments", () => {
