@@ -118,6 +118,15 @@ test("cluster/memberThread.ts: a thread does not start with a flag of V8", () =>
   });
 });
 
+test("base/workerFile.ts: a thread does not start in a deleted working directory", {
+  skip: process.platform === "win32" && "Windows cannot delete a working directory",
+}, () => {
+  const program = `
+    require("node:fs").rmdirSync(process.cwd());
+    new (require("node:worker_threads").Worker)("", { eval: true, execArgv: [] });`;
+  assert.match(runNode([], program).stderr, /ENOENT.*uv_cwd/);
+});
+
 test("net/hostNames.ts: a wildcard with one further label matches no host", () => {
   const { cert } = issueCertificate({ hosts: ["*.service"], validMs: yearMs });
   const certificate = new X509Certificate(cert);

@@ -8,11 +8,10 @@ import { requestLogReopen } from "../../telemetry/reopen.ts";
 import { printError, printInfo } from "../output/print.ts";
 import type { Server } from "./bootstrap.ts";
 
-/**
- * @throws {StartError} if the working directory was removed, since Node cannot start threads there.
- */
+/** @throws {StartError} if the working directory was removed before the start. */
 export function setUpServerProcess(): Server {
   try {
+    // Node keeps the result, so relative paths can still be resolved after a later removal.
     process.cwd();
   } catch (error) {
     const reason = "the working directory no longer exists: change to another directory and retry";

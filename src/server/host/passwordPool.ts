@@ -14,7 +14,7 @@ import {
   errTooManyRequests,
 } from "../../base/errors.ts";
 import { systemClock } from "../../base/system.ts";
-import { workerFile } from "../../base/workerFile.ts";
+import { workerFile, workerFlags } from "../../base/workerFile.ts";
 import { clientOf } from "../../member/requester.ts";
 
 export interface HashTask {
@@ -177,8 +177,7 @@ function newPool(maxThreads: number): Piscina {
     minThreads: 0,
     maxThreads,
     idleTimeout: idleMs,
-    // Do not pass on the flags of the process.
-    execArgv: [],
+    execArgv: workerFlags(),
     // On systems with priorities for threads, serving calls has priority over logins.
     niceIncrement: 5,
   });

@@ -6,7 +6,7 @@ import { Worker } from "node:worker_threads";
 import { AssertionFailure } from "../../base/assert.ts";
 import type { Log, OnProgress } from "../../base/ports.ts";
 import { systemRandom } from "../../base/system.ts";
-import { workerFile } from "../../base/workerFile.ts";
+import { workerFile, workerFlags } from "../../base/workerFile.ts";
 import { IndexBuilder } from "../../state/mvcc/index/indexBuilder.ts";
 import { drawHashSeed } from "../../state/mvcc/index/keyHash.ts";
 import type { CheckEvent, CheckRequest } from "./checkThread.ts";
@@ -26,7 +26,7 @@ export async function surveyStore(
 ): Promise<IndexBuilder | undefined> {
   const request: CheckRequest = { file, unread: new Int32Array(new SharedArrayBuffer(4)) };
   try {
-    const options = { name: "check", workerData: request, execArgv: [] };
+    const options = { name: "check", workerData: request, execArgv: workerFlags() };
     return await buildIndex(new Worker(workerFile("storeCheck"), options), request, onProgress);
   } catch (error) {
     if (error instanceof AssertionFailure) throw error;

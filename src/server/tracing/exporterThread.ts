@@ -3,7 +3,7 @@
 
 import { Worker } from "node:worker_threads";
 import type { Log } from "../../base/ports.ts";
-import { workerFile } from "../../base/workerFile.ts";
+import { workerFile, workerFlags } from "../../base/workerFile.ts";
 import type { ExporterData, FromExporter, ToExporter, TraceRecord } from "./traceRecord.ts";
 
 /** The limit of records that the thread has not received yet. Further requests are not traced. */
@@ -26,7 +26,8 @@ export class ExporterThread {
     this.#url = data.url;
 
     try {
-      this.#worker = new Worker(file, { name: "tracing", execArgv: [], workerData: data });
+      const options = { name: "tracing", execArgv: workerFlags(), workerData: data };
+      this.#worker = new Worker(file, options);
       this.#worker.on("message", (message: FromExporter) => this.#onMessage(message));
       this.#worker.on("error", (error) => this.#onFailed(error));
       this.#worker.unref();
