@@ -12,6 +12,7 @@ import {
   clusterFlag,
   listCheckedEndpoints,
   listMemberEndpoints,
+  toMemberError,
 } from "../connection/eachEndpoint.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
 import { fieldLine, headerLines } from "../output/fieldLines.ts";
@@ -189,13 +190,13 @@ async function callEach(
     members.map((member) => callMethod(member, path, fields).finally(() => member.close())),
   );
 
+  const isOnly = endpoints.length === 1;
   const found: EndpointResult[] = [];
   const failures: { endpoint: string; error: EtcdError }[] = [];
   for (const [i, result] of responses.entries()) {
     const endpoint = endpoints[i] ?? "";
     if (result.status === "fulfilled") found.push({ endpoint, ...result.value });
-    else if (result.reason instanceof EtcdError) failures.push({ endpoint, error: result.reason });
-    else throw result.reason;
+    else failures.push({ endpoint, error: toMemberError(result.reason, { isOnly }) });
   }
   return { found, failures };
 }

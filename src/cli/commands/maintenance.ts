@@ -1,12 +1,13 @@
 // The commands alarm list and disarm, defrag and move-leader.
 
 import { callMethod, headerOf } from "../../admin/connection/callMethod.ts";
+import type { ClusterConnection } from "../../admin/connection/clusterConnection.ts";
 import { badArguments, ExitCode, Failure, onlyArgument } from "../../admin/failure.ts";
 import { hexId } from "../../admin/text/goText.ts";
-import { EtcdError } from "../../base/errors.ts";
+import type { EtcdError } from "../../base/errors.ts";
 import { type Command, command } from "../command.ts";
 import { callWithProgress } from "../connection/callWithProgress.ts";
-import { clusterFlag, listMemberEndpoints } from "../connection/eachEndpoint.ts";
+import { clusterFlag, listMemberEndpoints, toMemberError } from "../connection/eachEndpoint.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
 import { resolveMember } from "../input/memberArgument.ts";
 import { fieldLine, headerLines } from "../output/fieldLines.ts";
@@ -69,17 +70,18 @@ export const defrag = command(defragFlags, async ({ tool, flags, io, ...call }) 
   }
 
   const cluster = await call.cluster();
+  const endpoints = await listMemberEndpoints(cluster, flags);
   let failures = 0;
   // One member at a time, since a member may not respond during a defragmentation.
-  for (const endpoint of await listMemberEndpoints(cluster, flags)) {
+  for (const endpoint of endpoints) {
     using member = cluster.at(endpoint);
     try {
       const path = "/etcdserverpb.Maintenance/Defragment";
       await callWithProgress(member, { tool, io }, { kind: "defragment", path });
       io.write(`Finished defragmenting etcd member[${endpoint}]\n`);
     } catch (error) {
-      if (!(error instanceof EtcdError)) throw error;
-      io.writeError(`Failed to defragment etcd member[${endpoint}] (${error.message})`);
+      const { message } = toMemberError(error, { isOnly: endpoints.length === 1 });
+      io.writeError(`Failed to defragment etcd member[${endpoint}] (${message})`);
       failures++;
     }
   }
@@ -97,21 +99,32 @@ export const moveLeader = command({}, async ({ words, ...call }) => {
   const text = onlyArgument(words, "move-leader command needs 1 argument");
   const targetID = await resolveMember(call, text, badArguments);
   const cluster = await call.cluster();
+  const { endpoint, leader } = await findLeader(cluster);
 
-  for (const endpoint of cluster.endpoints) {
-    using member = cluster.at(endpoint);
-    const { message } = await callMethod(member, "/etcdserverpb.Maintenance/Status");
-    const leader = message.id("leader");
-    if (headerOf(message).memberId !== leader) continue;
-
-    const { encoded } = await callMethod(member, "/etcdserverpb.Maintenance/MoveLeader", {
-      targetID,
-    });
-    await call.print({
-      encoded,
-      simple: () => [`Leadership transferred from ${hexId(leader)} to ${hexId(targetID)}`],
-    });
-    return;
-  }
-  throw badArguments(`no leader endpoint given at [${cluster.endpoints.join(" ")}]`);
+  using member = cluster.at(endpoint);
+  const path = "/etcdserverpb.Maintenance/MoveLeader";
+  const { encoded } = await callMethod(member, path, { targetID });
+  await call.print({
+    encoded,
+    simple: () => [`Leadership transferred from ${hexId(leader)} to ${hexId(targetID)}`],
+  });
 });
+
+/** @throws the error of an endpoint that has failed, unless another one is the leader. */
+async function findLeader(
+  cluster: ClusterConnection,
+): Promise<{ readonly endpoint: string; readonly leader: bigint }> {
+  const { endpoints } = cluster;
+  let failure: EtcdError | undefined;
+  for (const endpoint of endpoints) {
+    using member = cluster.at(endpoint);
+    try {
+      const { message } = await callMethod(member, "/etcdserverpb.Maintenance/Status");
+      const leader = message.id("leader");
+      if (headerOf(message).memberId === leader) return { endpoint, leader };
+    } catch (error) {
+      failure = toMemberError(error, { isOnly: endpoints.length === 1 });
+    }
+  }
+  throw failure ?? badArguments(`no leader endpoint given at [${endpoints.join(" ")}]`);
+}

@@ -1,7 +1,10 @@
-// Lists the endpoints for commands that call members one by one: the given ones, or all members.
+// Serves the commands that call members one by one: lists their endpoints, and recognizes the errors
+// after which they continue with the others.
 
 import { advertisedUrls, fetchMemberList } from "../../admin/connection/callMethod.ts";
 import type { ClusterConnection } from "../../admin/connection/clusterConnection.ts";
+import { Failure } from "../../admin/failure.ts";
+import { EtcdError, errAuthFailed } from "../../base/errors.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
 
 export const clusterFlag = {
@@ -26,4 +29,18 @@ export async function listMemberEndpoints(
   if (!isAll) return cluster.endpoints;
   const { MemberEndpoints } = await import("../../admin/connection/memberEndpoints.ts");
   return await new MemberEndpoints(cluster).list();
+}
+
+/**
+ * Returns the error of a call to one member. With a user, an unreachable member fails the login.
+ *
+ * @param options.isOnly there is no other endpoint, so a failed login keeps its own exit code.
+ * @throws the error if it ends the command, as a wrong password does.
+ */
+export function toMemberError(error: unknown, { isOnly = false } = {}): EtcdError {
+  if (error instanceof EtcdError) return error;
+
+  const cause = error instanceof Failure && !isOnly ? error.cause : undefined;
+  if (cause instanceof EtcdError && cause.message !== errAuthFailed.message) return cause;
+  throw error;
 }
