@@ -60,12 +60,21 @@ async function dispatch(args: readonly string[]): Promise<void> {
 
   if (word === "__complete") return runBench([word, ...rest.slice(1)]);
   if (word === "bench") return runBench(rest);
-  if (word === "dev") return runDev(devConfig(rest, process.env));
+  if (word === "dev") return runDevLine(rest);
   if (word === "gateway") return (await import("./gateway/command.ts")).runGateway(rest);
 
   const { runSetup } = await import("./setup/run.ts");
   const member = await runSetup(word, rest);
   if (member !== undefined) await runServe(member);
+}
+
+async function runDevLine(args: readonly string[]): Promise<void> {
+  try {
+    await runDev(devConfig(args, process.env));
+  } catch (error) {
+    const { explainMemberCount } = await import("./dev/changedMembers.ts");
+    throw explainMemberCount(error, args);
+  }
 }
 
 /** Loads the benchmark only when it is used. */

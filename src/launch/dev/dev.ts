@@ -37,11 +37,10 @@ export interface DevConfig extends ClusterOptions {
 
 /** @throws {ConfigError} */
 export function devConfig(args: readonly string[], environment: NodeJS.ProcessEnv = {}): DevConfig {
-  const end = args.includes("--") ? args.indexOf("--") : args.length;
-  const command = args.slice(end + 1);
+  const { flags, command } = splitCommand(args);
 
   const warnings: string[] = [];
-  const line = parseLine(args.slice(0, end), devFlags, (warning) => warnings.push(warning));
+  const line = parseLine(flags, devFlags, (warning) => warnings.push(warning));
   // An unset variable in a script must not select the data in the default directory.
   const empty = (["data-dir", "seed", "proxy", "chaos", "gateway"] as const).find(
     (name) => line.get(name) === "",
@@ -83,6 +82,15 @@ export function devConfig(args: readonly string[], environment: NodeJS.ProcessEn
     logFormat: "text",
     warnings,
   };
+}
+
+/** Separates the flags from the words after `--`. */
+export function splitCommand(args: readonly string[]): {
+  readonly flags: readonly string[];
+  readonly command: readonly string[];
+} {
+  const end = args.includes("--") ? args.indexOf("--") : args.length;
+  return { flags: args.slice(0, end), command: args.slice(end + 1) };
 }
 
 /** The longest simulated round trip is half of the election timeout. */
