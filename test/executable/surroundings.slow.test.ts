@@ -74,6 +74,17 @@ test("a server starts threads after an upgrade has replaced its file", async () 
   assert.match(await host.command("quorlet user add alice:secret"), /created/);
 });
 
+test("a server starts threads after its working directory was deleted", async () => {
+  const folder = tempDir();
+  await using host = new ExecutableHost();
+  host.executable = ["env", `START_IN=${folder}`, ...commandOf("quorlet")];
+  await host.run();
+
+  rmSync(folder, { recursive: true });
+
+  assert.match(await host.command("quorlet user add alice:secret"), /created/);
+});
+
 test("Node's variables load no other code, in any thread", async () => {
   const folder = tempDir();
   const marker = join(folder, "loaded");

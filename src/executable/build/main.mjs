@@ -25,12 +25,13 @@ const node = join(scratch.path, "node");
 copyBundle();
 const packageDirectories = await bundlePackages(assets);
 copyStripped(process.execPath, node);
-checkSystemLibraries([node, ...listFiles().filter((file) => file.endsWith(".node"))]);
+const addons = listFiles().filter((file) => file.endsWith(".node"));
+checkSystemLibraries([node, ...addons]);
 
 execFileSync(".deploy/cache-bytecode", [process.execPath, assets], { stdio: "inherit" });
 prepareScripts();
 await bundleEntry();
-writeNotices(output, packageDirectories);
+writeNotices(output, packageDirectories, addons);
 writeExecutable();
 
 function copyBundle() {
