@@ -77,7 +77,7 @@ test("a server starts threads after an upgrade has replaced its file", async () 
 test("a server starts threads after its working directory was deleted", async () => {
   const folder = tempDir();
   await using host = new ExecutableHost();
-  host.executable = ["env", `START_IN=${folder}`, ...commandOf("quorlet")];
+  host.executable = ["sh", "-c", 'cd "$0" && exec "$@"', folder, ...commandOf("quorlet")];
   await host.run();
 
   rmSync(folder, { recursive: true });
