@@ -96,6 +96,9 @@ test("records with other fields are rejected, because their text may be base64",
   ]) {
     await assert.rejects(read(`${record}\r\n${record}\r\n`), /keep only key and value/, record);
     await assert.rejects(read(`${record}\r\n`), /keep only key and value/, record);
+
+    const later = read(`{"key":"b","value":"2"}\n${record}\n`);
+    await assert.rejects(later, /line 2.*keep only key and value/, record);
   }
 });
 
