@@ -49,7 +49,7 @@ export interface StoreCopyParts {
   readonly mayInterrupt?: () => boolean;
   /** Overrides the constant of the same name. */
   readonly changedKeysMax?: number | undefined;
-  /** Called when the replacement has failed, so that the member has no store. */
+  /** Called when a failed replacement has left the member without a store. */
   readonly fail: (error: Error) => void;
 }
 
@@ -233,8 +233,11 @@ export class StoreCopy {
     if (error !== undefined) return error;
 
     this.#isReplacing = true;
-    return yield* scheduler.callback<undefined>((done) =>
-      incoming.replace((fatal) => (fatal === undefined ? done(undefined) : fail(fatal))),
+    return yield* scheduler.callback<Error | undefined>((done) =>
+      incoming.replace((failure, isOldStoreInUse) => {
+        if (failure === undefined || isOldStoreInUse) done(failure);
+        else fail(failure);
+      }),
     );
   }
 
