@@ -68,7 +68,7 @@ export class AutoDefragment {
 
     const plan = planDefragmentation(this.#context.spaceRules, this.#observe());
     this.quotaCreditBytes = plan.quotaCreditBytes;
-    if (plan.start !== undefined) this.#start(plan.start);
+    if (plan.start !== undefined) this.#start(plan.start, plan.freeBytesMin);
   }
 
   #observe(): DefragmentFacts {
@@ -84,7 +84,8 @@ export class AutoDefragment {
     const emptyBytes = emptyBytesPerRowMax * (counters.compactedRows - this.#denseRows);
     return {
       disk: ports.disk && disk.facts,
-      inUseBytes: disk.size.inUseBytes,
+      size: disk.size,
+      unwrittenBytes: state.current.unflushedBytes,
       isRunning: this.#isRunning,
       sparse: ports.disk && this.#observeSparseness(nowMs, emptyBytes),
       cycleMs: this.#lastCompaction.cycleMs,
@@ -135,7 +136,7 @@ export class AutoDefragment {
     return this.#limits.bytes;
   }
 
-  #start(reason: DefragmentReason): void {
+  #start(reason: DefragmentReason, freeBytesMin: number): void {
     const { state, ports, spaceRules } = this.#context;
     const { defragment, quota, disk } = this.#parts;
     const { store } = state.current;
@@ -163,7 +164,7 @@ export class AutoDefragment {
     };
     defragment.add(completion, {
       isOptional: reason === "sparse",
-      keptFreeBytes: (freeBytes) => computeCopyReserveBytes(spaceRules, freeBytes),
+      keptFreeBytes: (freeBytes) => Math.max(freeBytesMin, computeCopyReserveBytes(spaceRules, freeBytes)),
     });
     ports.requestTurn();
   }

@@ -2,7 +2,7 @@
 // carries out the plan.
 import type { EngineSize } from "../../storage/engine.ts";
 import type { SpaceLimit } from "./spaceLimits.ts";
-import type { DiskFacts } from "./spacePolicy.ts";
+import { computeFreeBytesMin, type DiskFacts } from "./spacePolicy.ts";
 import type { SpaceRules } from "./spaceRules.ts";
 
 /** A store is sparse if a copy would have at most this share of its size. */
@@ -43,7 +43,9 @@ export function estimateSparseCopy(
 
 export interface DefragmentFacts {
   readonly disk: DiskFacts | undefined;
-  readonly inUseBytes: number;
+  readonly size: EngineSize;
+  /** The applied changes that the store has not received yet. */
+  readonly unwrittenBytes: number;
   readonly isRunning: boolean;
   /** Undefined unless the store is sparse. */
   readonly sparse: { readonly copyBytes: number; readonly forMs: number } | undefined;
@@ -65,28 +67,40 @@ export interface DefragmentFailure {
   readonly inUseBytes: number;
 }
 
-/** Only "sparse" is optional: it gives way to a download, and its failure delays no other reason. */
+/**
+ * Only "sparse" is optional: it stops no writes, gives way to a download, and its failure delays no
+ * other reason.
+ */
 export type DefragmentReason = "sparse" | "reserve" | "quota";
 
 export interface DefragmentPlan {
   readonly start: DefragmentReason | undefined;
   /** The store may exceed its quota by this much, since a defragmentation will free it. */
   readonly quotaCreditBytes: number;
+  /** The copy leaves this much free space, if that is more than `computeCopyReserveBytes`. */
+  readonly freeBytesMin: number;
 }
 
 export function planDefragmentation(rules: SpaceRules, facts: DefragmentFacts): DefragmentPlan {
-  const { quota, failure, disk } = facts;
+  const { quota, failure, disk, sparse, size } = facts;
   const isPaused =
     failure !== undefined &&
     failure.agoMs < rules.ms.retry &&
-    facts.inUseBytes >= retryShare * failure.inUseBytes;
-  if (isPaused && failure.reason !== "sparse") return { start: undefined, quotaCreditBytes: 0 };
+    size.inUseBytes >= retryShare * failure.inUseBytes;
+  if (isPaused && failure.reason !== "sparse") {
+    return { start: undefined, quotaCreditBytes: 0, freeBytesMin: 0 };
+  }
 
   const quotaCreditBytes = Number.isFinite(quota.bytes) ? Math.min(facts.gapBytes, quota.bytes) : 0;
-  const plan = (start?: DefragmentReason): DefragmentPlan => ({ start, quotaCreditBytes });
+  const plan = (start?: DefragmentReason, freeBytesMin = 0): DefragmentPlan => ({ start, quotaCreditBytes, freeBytesMin });
   if (facts.isRunning) return plan();
-  if (!isPaused && disk && shouldReturnPages(rules, disk, facts)) {
-    return plan(disk.isAtReserve ? "reserve" : "sparse");
+  if (!isPaused && disk && sparse && shouldReturnPages(rules, disk, facts)) {
+    if (disk.isAtReserve) return plan("reserve");
+
+    const usedBytes = size.inUseBytes + facts.unwrittenBytes;
+    const unusedBytes = size.allocatedBytes - usedBytes;
+    const freeBytesMin = computeFreeBytesMin(rules, disk, { usedBytes, unusedBytes });
+    if (disk.free.storeBytes - sparse.copyBytes >= freeBytesMin) return plan("sparse", freeBytesMin);
   }
 
   const hasChanged = Math.abs(quota.usedBytes - facts.denseBytes) >= quotaChangeShare * quota.bytes;

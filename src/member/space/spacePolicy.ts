@@ -116,6 +116,20 @@ export function isReserveTaken({ bytes }: SpaceRules, disk: DiskFacts, usedBytes
   return disk.free.storeBytes < takenReserveShare * disk.reserveBytes;
 }
 
+/**
+ * The inverse of `reachesReserve`: the free space that must remain if something else takes the rest.
+ * @param store.unusedBytes the part of the store's file that it can reuse.
+ */
+export function computeFreeBytesMin(
+  { bytes }: SpaceRules,
+  { reserveBytes, stores }: DiskFacts,
+  store: { readonly usedBytes: number; readonly unusedBytes: number },
+): number {
+  if (store.usedBytes < bytes.unlimitedStore) return 0;
+  const neededBytes = Math.max(takenReserveShare * reserveBytes, reserveBytes - store.unusedBytes);
+  return neededBytes + stores * bytes.slack;
+}
+
 export function reachesReserve(rules: SpaceRules, disk: DiskFacts, usedBytes: number): boolean {
   const limit: SpaceLimit = { name: "disk", bytes: disk.limitBytes, usedBytes };
   if (isReached(limit, disk.isAtReserve, rules.bytes.recoveryMax)) return true;

@@ -25,6 +25,8 @@ const withinUs = 20_000_000;
 /** The free space for each member is up to twice this, in addition to twice its data. */
 const roomBytesMin = 200 * kib;
 const bytesPerWrite = 4_000;
+/** With less free space, a store of 4 KiB or more may count its reserve as taken. */
+const neededBytesPerMember = 17 * kib;
 
 const fittingMinimum = "8 revisions";
 /** The history of this period does not fit. */
@@ -162,12 +164,20 @@ class FullDisks {
     });
   }
 
-  /** On a disk that is nearly full, a large file with few rows is replaced without a long wait. */
+  /**
+   * On a disk that is nearly full, a large file with few rows is replaced without a long wait, unless
+   * the copy would stop writes that still succeed.
+   */
   #checkSpaceIsReturned(): void {
     const { members, queue } = this.#cluster;
     const isSparse = (member: SimMember): boolean => {
       const { fileBytes, volume } = filesOf(member);
-      const usedBytes = member.member?.service.status().dbSizeInUseBytes ?? Infinity;
+      const status = member.member?.service.status();
+      const usedBytes = status?.dbSizeInUseBytes ?? Infinity;
+      const neededBytes = neededBytesPerMember * usersOf(volume, members).length;
+      const mayStopWrites = usedBytes >= 4 * kib && volume.freeBytes - usedBytes < neededBytes;
+      if (mayStopWrites && status?.isAtDiskReserve !== true) return false;
+
       const isTight = volume.freeBytes < 100 * kib && volume.freeBytes > 3 * usedBytes;
       return isTight && fileBytes > 100 * kib + 3 * usedBytes;
     };

@@ -80,7 +80,8 @@ test("a member reacts to its disk", () => {
 
 const idle: DefragmentFacts = {
   disk: diskOf({ free: 9_000, used: 400, file: 2_000 }),
-  inUseBytes: 400 * mib,
+  size: { inUseBytes: 400 * mib, allocatedBytes: 2_000 * mib },
+  unwrittenBytes: 0,
   isRunning: false,
   sparse: undefined,
   cycleMs: 0,
