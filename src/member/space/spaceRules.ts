@@ -79,10 +79,9 @@ export interface SpaceScale {
 export function scaleRules(factors: SpaceScale | undefined): SpaceRules {
   if (factors === undefined) return spaceRules;
 
-  const { recoveryMax, copyReserveMax } = bytes;
   return {
-    bytes: { ...scale(bytes, factors.bytes), recoveryMax, copyReserveMax },
-    ms: { ...scale(ms, factors.time), retry: ms.retry },
+    bytes: scale(bytes, factors.bytes),
+    ms: scale(ms, factors.time),
     logBounds: mapValues(logBounds, (bounds) => scale(bounds, factors.bytes)),
     intervalMs,
   };
