@@ -31,7 +31,7 @@ test("the headroom ends a tenth below the size at which a server acts", () => {
   assert.equal(headroom(`${store(100)}etcd_mvcc_db_total_size_in_bytes 950`).file, -50);
 
   const disk = `${quorlet}quorlet_disk_available_bytes{directory="store"}`;
-  const large = `${disk} ${spaceRules.bytes.reserve + 2e9}`;
+  const large = `${disk} ${spaceRules.bytes.segment + spaceRules.bytes.reserveMargin + 2e9}`;
   const withMinimum = `${large}\nquorlet_retention_min_info{value="1h"} 1`;
   const shared = `${large}\nquorlet_space_limit_bytes{limit="disk"} 1e9`;
   assert.deepEqual(headroom(large), { capacity: 675e6 });

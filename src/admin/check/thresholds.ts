@@ -75,7 +75,8 @@ export function computeHeadroom(reading: Reading, { prefix, mayCompact }: LoadSc
     const spaceBytes = fileBytes + diskBytes;
     // Members that share a disk keep a larger reserve, which only they know.
     const reported = metrics.get('quorlet_space_limit_bytes{limit="disk"}') ?? Infinity;
-    const { reserveBytes } = divideDisk(spaceRules, { spaceBytes, stores: 1 });
+    const usualDisk = { stores: 1, segmentBytes: spaceRules.bytes.segment };
+    const { reserveBytes } = divideDisk(spaceRules, spaceBytes, usualDisk);
     const capacity = Math.max(1, Math.min(reported, spaceBytes - reserveBytes));
     const diskShare = hasRetentionMin(metrics) && !mayCompact ? compactionShares.disk : shortShare;
     headroom.set("capacity", headroomBelow(diskShare * capacity, usedBytes) / copiesOnDisk);

@@ -78,6 +78,7 @@ export class DiskLimit {
       ...this.#shares,
       free: this.#free,
       stores: this.sharingMembers.length,
+      segmentBytes: this.#context.ports.disk?.segmentBytes ?? this.#rules.bytes.segment,
       isFull: this.#isDiskFull(),
       isAtReserve: this.isReached,
       highestLimitBytes: Math.max(now.highestLimitBytes, before.highestLimitBytes),
@@ -132,7 +133,7 @@ export class DiskLimit {
     const spaceBytes = allocatedBytes + free.storeBytes;
     this.#isMeasuring = false;
     this.#free = free;
-    this.#shares = divideDisk(this.#rules, { spaceBytes, stores: this.sharingMembers.length });
+    this.#shares = divideDisk(this.#rules, spaceBytes, this.facts);
 
     const nowMs = this.#context.ports.clock.nowMs();
     if (nowMs - this.#period.sinceMs >= this.#rules.ms.patience) {

@@ -20,6 +20,8 @@ export interface DiskFacts {
   readonly free: FreeSpace;
   /** The members that have their store on this disk, including this one. */
   readonly stores: number;
+  /** The largest segment of the log. */
+  readonly segmentBytes: number;
   /** See `divideDisk`. */
   readonly limitBytes: number;
   readonly reserveBytes: number;
@@ -94,18 +96,26 @@ function forbidsPostponing(limit: SpaceLimit, { unwrittenBytes }: SpaceFacts): b
   return isShort(limit, name === "index" ? 0 : paddingPerByteMax * unwrittenBytes);
 }
 
-function findLogRoom({ bytes }: SpaceRules, { free, stores, isAtReserve }: DiskFacts): LogRoom {
+function findLogRoom({ bytes }: SpaceRules, disk: DiskFacts): LogRoom {
+  const { free, stores, segmentBytes } = disk;
   if (free.logBytes >= stores * bytes.tight) return "ample";
-  if (isAtReserve) return "none";
-  return free.logBytes < stores * bytes.scarce ? "scarce" : "tight";
+  if (disk.isAtReserve) return "none";
+
+  const scarceBytes = 2 * segmentBytes + bytes.reserveMargin + bytes.scarceMargin;
+  return free.logBytes < stores * scarceBytes ? "scarce" : "tight";
 }
+
+export const chooseSegmentBytes = ({ bytes }: SpaceRules, diskSizeBytes: number): number =>
+  diskSizeBytes < bytes.smallDisk ? bytes.smallSegment : bytes.segment;
 
 /** @param spaceBytes the size of the store's file, plus the free space of its disk. */
 export function divideDisk(
   { bytes }: SpaceRules,
-  { spaceBytes, stores }: { readonly spaceBytes: number; readonly stores: number },
+  spaceBytes: number,
+  { stores, segmentBytes }: Pick<DiskFacts, "stores" | "segmentBytes">,
 ): Pick<DiskFacts, "limitBytes" | "reserveBytes"> {
-  const reserveBytes = Math.min(stores * bytes.reserve, reserveShareMax * spaceBytes);
+  const usualBytes = stores * (segmentBytes + bytes.reserveMargin);
+  const reserveBytes = Math.min(usualBytes, reserveShareMax * spaceBytes);
   return { reserveBytes, limitBytes: Math.max(bytes.unlimitedStore, spaceBytes - reserveBytes) };
 }
 

@@ -4,12 +4,17 @@
 const mib = 1 << 20;
 const minuteMs = 60_000;
 
-/** `reserve`, `scarce` and `tight` count for each member that has its store on the disk. */
+/** The segments, the two margins and `tight` count for each member that has its store on the disk. */
 const bytes = {
-  /** The next segment of the log, the writes in progress, and the pages that a compaction copies. */
-  reserve: 48 * mib,
-  /** With less free space, two further segments of the log would take the disk to its reserve. */
-  scarce: 80 * mib,
+  /** The largest segment of the log. */
+  segment: 16 * mib,
+  /** Even a short log takes three segments at times, which would leave too little of a small disk. */
+  smallSegment: 4 * mib,
+  smallDisk: 512 * mib,
+  /** The reserve is a segment and this, for the writes in progress and the pages of a compaction. */
+  reserveMargin: 32 * mib,
+  /** Space is scarce within a segment and this of the reserve: small entries take it in seconds. */
+  scarceMargin: 16 * mib,
   /** With less, the log is kept short, and free pages are returned without a wait. */
   tight: 128 * mib,
   /** A smaller store has nothing to free, and its file system may wrongly report no space. */

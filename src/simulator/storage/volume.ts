@@ -13,21 +13,22 @@ import type { Features } from "../features.ts";
 /** The members count it as a MiB (features.ts). */
 export const kib = 1_024;
 
-/** The log is out of space when its next segment does not fit. */
-const segmentBytes = 16 * kib;
 const entryOverheadBytes = 24;
 const rowOverheadBytes = 64;
 const measureUsMax = 5_000;
 
 export class Volume {
   readonly id: number;
+  /** The log is out of space when its next segment does not fit. */
+  readonly segmentBytes: number;
   sizeBytes: number;
   /** Whether another program has taken all free space. */
   isTaken = false;
   readonly users: VolumeUser[] = [];
 
-  constructor(id: number, sizeBytes: number) {
+  constructor(id: number, sizeBytes: number, segmentBytes: number) {
     this.id = id;
+    this.segmentBytes = segmentBytes;
     this.sizeBytes = sizeBytes;
   }
 
@@ -52,8 +53,13 @@ export class Volume {
 export function drawVolumes(random: Random, features: Features, count: number): readonly Volume[] {
   const bytes = features.diskKib * kib;
   if (bytes === 0) return [];
-  if (features.sharedDisk > 0) return new Array<Volume>(count).fill(new Volume(0, count * bytes));
-  return Array.from({ length: count }, (_, id) => new Volume(id, bytes + random.integer(bytes)));
+
+  // Both sizes of segments occur, although every simulated disk is small.
+  const segmentBytes = (features.diskKib === 80 ? 4 : 16) * kib;
+  if (features.sharedDisk > 0) {
+    return new Array<Volume>(count).fill(new Volume(0, count * bytes, segmentBytes));
+  }
+  return Array.from({ length: count }, (_, id) => new Volume(id, bytes + random.integer(bytes), segmentBytes));
 }
 
 interface UserParts {
@@ -83,6 +89,7 @@ export class VolumeUser {
     volume.users.push(this);
     this.port = {
       id: volume.id,
+      segmentBytes: volume.segmentBytes,
       measure: (done) => {
         const { freeBytes } = volume;
         this.#soon(() => done({ storeBytes: freeBytes, logBytes: freeBytes }));
@@ -112,7 +119,7 @@ export class VolumeUser {
   }
 
   get isLogOutOfSpace(): boolean {
-    return this.volume.freeBytes < segmentBytes;
+    return this.volume.freeBytes < this.volume.segmentBytes;
   }
 
   /** A start removes an incoming store, and the other program has ended by then. */

@@ -23,17 +23,20 @@ interface Situation {
   readonly used: number;
   readonly file?: number;
   readonly stores?: number;
+  readonly segment?: number;
   readonly freeBefore?: number;
   readonly wasAtReserve?: boolean;
 }
 
 function diskOf(situation: Situation): DiskFacts {
   const { free, used, file = used, stores = 1, freeBefore = free } = situation;
-  const divide = (left: number) => divideDisk(rules, { spaceBytes: (file + left) * mib, stores });
+  const segmentBytes = (situation.segment ?? 16) * mib;
+  const divide = (left: number) => divideDisk(rules, (file + left) * mib, { stores, segmentBytes });
   const disk = {
     ...divide(free),
     free: { storeBytes: free * mib, logBytes: free * mib },
     stores,
+    segmentBytes,
     isFull: false,
     isAtReserve: situation.wasAtReserve ?? false,
     highestLimitBytes: divide(freeBefore).limitBytes,
