@@ -16,6 +16,7 @@ import type { MemberStatus } from "./service.ts";
 import type { AutoCompaction } from "./settings.ts";
 import type { SlowedClient } from "./slowedClients.ts";
 import type { Capacity } from "./space/capacity.ts";
+import type { MinimumStop } from "./space/minimumMonitor.ts";
 import type { SpaceForecast } from "./space/space.ts";
 import type { SpaceLimit } from "./space/spaceLimits.ts";
 import type { Operation } from "./store/operations.ts";
@@ -60,6 +61,8 @@ export interface MemberNumbers {
   /** The time since the last compaction, or since this member started. */
   readonly uncompactedSec: number;
   readonly retentionMin: Retention | undefined;
+  /** Present while that minimum is what stops the writes. */
+  readonly minimumStop: MinimumStop | undefined;
   /** The retention that is in force. */
   readonly autoCompaction: AutoCompaction | undefined;
   readonly prefixQuotas: () => readonly QuotaStatus[];
@@ -132,6 +135,7 @@ export function collectMemberNumbers(components: Components, status: MemberStatu
     isDiskReserveTaken: maintenance.space.isDiskReserveTaken,
     expectsEarlyCompaction: maintenance.space.expectsEarlyCompaction,
     uncompactedSec: maintenance.space.uncompactedSec,
+    minimumStop: maintenance.minimumStop,
     retentionMin: applier.config.values.retentionMin,
     autoCompaction: components.effective.autoCompaction,
     prefixQuotas: () => applier.config.quotas(),

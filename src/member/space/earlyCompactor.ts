@@ -20,14 +20,15 @@ import {
   pauseCompactions,
   planCompaction,
 } from "./compactionPolicy.ts";
+import { MinimumMonitor } from "./minimumMonitor.ts";
+import { samplesPerMinimum } from "./minimumPolicy.ts";
 import type { Space } from "./space.ts";
 import { isPrefixShort } from "./spaceLimits.ts";
 
-const samplesPerMinimum = 20;
 const keysPerStep = 256;
 
 export interface EarlyCompactorParts {
-  readonly space: Pick<Space, "plan">;
+  readonly space: Pick<Space, "plan" | "stoppingLimit">;
   readonly clocks: ClockMonitor;
   /** Waits until the state is as new as the leader's. `isCurrent` is false if that has failed. */
   readonly catchUp: (done: (isCurrent: boolean) => void) => void;
@@ -35,6 +36,7 @@ export interface EarlyCompactorParts {
 }
 
 export class EarlyCompactor {
+  readonly monitor: MinimumMonitor;
   readonly #minimum: Retention;
   readonly #context: MemberContext;
   readonly #parts: EarlyCompactorParts;
@@ -55,15 +57,17 @@ export class EarlyCompactor {
     this.#minimum = minimum;
     this.#context = context;
     this.#parts = parts;
+    this.monitor = new MinimumMonitor(minimum, context, parts.space);
     this.#search = context.scheduler.job(() => this.#searchPrefixes());
   }
 
   tick(): void {
-    const { raft, state } = this.#context;
+    const { ports, raft, state } = this.#context;
     this.#fullPrefixes =
       raft.role === "leader" ? state.current.store.quotas.all.filter(isPrefixShort) : [];
     if (this.#fullPrefixes.some((quota) => this.#needsSearch(quota))) this.#search.start();
     this.check();
+    this.monitor.tick(this.#fullPrefixes, () => this.#allowedRevision(ports.clock.nowMs()));
   }
 
   /**

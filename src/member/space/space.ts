@@ -8,6 +8,7 @@ import { Growth, sampleIntervalMs } from "./growth.ts";
 import type { IndexLimit } from "./indexLimit.ts";
 import {
   isPrefixShort,
+  isReached,
   limitTexts,
   needsCompaction,
   type SpaceLimit,
@@ -104,6 +105,19 @@ export class Space implements StoreSpace {
   get isDiskReserveTaken(): boolean {
     const { disk } = this.#parts;
     return disk.isReached && isReserveTaken(this.#context.spaceRules, disk.facts, disk.usedBytes);
+  }
+
+  /** This member's limit at which the writes have stopped, if a compaction could end that. */
+  get stoppingLimit(): SpaceLimit | undefined {
+    if (!this.isExhausted) return undefined;
+
+    const { memory, disk } = this.#parts;
+    const hasAlarm = this.#context.state.current.alarms.isOutOfSpace;
+    return this.plan.limits.find((limit) => {
+      if (limit.name === "quota") return hasAlarm && isReached(limit, true);
+      if (limit.name === "index") return memory.isAlarmed;
+      return disk.rejectsWrites && disk.isReached && !this.isDiskReserveTaken;
+    });
   }
 
   /** Whether history takes space that is needed. */

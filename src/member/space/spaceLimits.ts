@@ -36,7 +36,7 @@ export const compactionShares: Readonly<Record<SpaceLimitName, number>> = {
 };
 
 /** After a limit was reached, this share of it must be free again, so that it does not oscillate. */
-const recoveryShare = 0.1;
+export const recoveryShare = 0.1;
 /** A disk is nearly full below both of these, as in the alert QuorletDiskNearlyFull. */
 const availableShareMin = 0.1;
 const availableBytesMin = 5 * 2 ** 30;

@@ -65,4 +65,13 @@ function writeCompaction(text: MetricsText, numbers: MemberNumbers): void {
 
   const value = retention.format(numbers.retentionMin);
   text.gauge("quorlet_retention_min_info", "Present if retention-min is set.", 1, { value });
+  if (numbers.minimumStop === undefined) return;
+
+  const { limit, prefix, writesPerSec, lowerMinimum } = numbers.minimumStop;
+  text.gauge(
+    "quorlet_retention_min_writes_per_second",
+    "Present while the history of retention-min fills a limit and stops writes: the estimated rate that fits, or 0 for a number of revisions. `lower` is a suggested minimum.",
+    writesPerSec,
+    { limit: prefix === undefined ? limit : "prefix", lower: retention.format(lowerMinimum) },
+  );
 }
