@@ -12,7 +12,8 @@ export const logTexts = {
   earlyCompaction: "compacting history early: the database is near its quota",
   earlyCompactionForSpace: "compacting history early: memory or disk space is short",
   earlyCompactionForPrefix: "compacting history early: the prefix",
-  minimumStopsWrites: "writes have stopped, because the history that retention-min keeps does not fit",
+  minimumStopsWrites:
+    "writes have stopped, because the history that retention-min keeps does not fit",
   historyDiffers: "the history of a peer differs",
   stateDiffers: "the state of a peer differs",
 } as const;

@@ -164,7 +164,8 @@ export class AutoDefragment {
     };
     defragment.add(completion, {
       isOptional: reason === "sparse",
-      keptFreeBytes: (freeBytes) => Math.max(freeBytesMin, computeCopyReserveBytes(spaceRules, freeBytes)),
+      keptFreeBytes: (freeBytes) =>
+        Math.max(freeBytesMin, computeCopyReserveBytes(spaceRules, freeBytes)),
     });
     ports.requestTurn();
   }

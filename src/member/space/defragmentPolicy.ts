@@ -92,7 +92,11 @@ export function planDefragmentation(rules: SpaceRules, facts: DefragmentFacts): 
   }
 
   const quotaCreditBytes = Number.isFinite(quota.bytes) ? Math.min(facts.gapBytes, quota.bytes) : 0;
-  const plan = (start?: DefragmentReason, freeBytesMin = 0): DefragmentPlan => ({ start, quotaCreditBytes, freeBytesMin });
+  const plan = (start?: DefragmentReason, freeBytesMin = 0): DefragmentPlan => ({
+    start,
+    quotaCreditBytes,
+    freeBytesMin,
+  });
   if (facts.isRunning) return plan();
   if (!isPaused && disk && sparse && shouldReturnPages(rules, disk, facts)) {
     if (disk.isAtReserve) return plan("reserve");
@@ -100,7 +104,8 @@ export function planDefragmentation(rules: SpaceRules, facts: DefragmentFacts): 
     const usedBytes = size.inUseBytes + facts.unwrittenBytes;
     const unusedBytes = size.allocatedBytes - usedBytes;
     const freeBytesMin = computeFreeBytesMin(rules, disk, { usedBytes, unusedBytes });
-    if (disk.free.storeBytes - sparse.copyBytes >= freeBytesMin) return plan("sparse", freeBytesMin);
+    const leftBytes = disk.free.storeBytes - sparse.copyBytes;
+    if (leftBytes >= freeBytesMin) return plan("sparse", freeBytesMin);
   }
 
   const hasChanged = Math.abs(quota.usedBytes - facts.denseBytes) >= quotaChangeShare * quota.bytes;

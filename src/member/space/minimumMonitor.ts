@@ -15,7 +15,8 @@ export interface MinimumStop extends MinimumAdvice {
   readonly prefix?: string;
 }
 
-type Cause = Pick<StopFacts, "limit" | "rows"> & Pick<MinimumStop, "prefix"> & { name: SpaceLimitName };
+type Cause = Pick<StopFacts, "limit" | "rows"> &
+  Pick<MinimumStop, "prefix"> & { name: SpaceLimitName };
 
 export class MinimumMonitor {
   stop: MinimumStop | undefined;

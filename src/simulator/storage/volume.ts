@@ -59,7 +59,10 @@ export function drawVolumes(random: Random, features: Features, count: number): 
   if (features.sharedDisk > 0) {
     return new Array<Volume>(count).fill(new Volume(0, count * bytes, segmentBytes));
   }
-  return Array.from({ length: count }, (_, id) => new Volume(id, bytes + random.integer(bytes), segmentBytes));
+  return Array.from(
+    { length: count },
+    (_, id) => new Volume(id, bytes + random.integer(bytes), segmentBytes),
+  );
 }
 
 interface UserParts {

@@ -79,8 +79,8 @@ test("a failed defragmentation is repeated early only if the store has shrunk", 
 
 test("a failed attempt to return free space does not delay a defragmentation for the quota", (t) => {
   const sized = new SizedCluster(disksOf(9_000), { quota: { bytes: 400 * kib } });
-  const rejectOnce: Defragment["add"] = (completion) => completion.onRejected(errNoSpace);
-  t.mock.method(Defragment.prototype, "add", rejectOnce, { times: 1 });
+  const reject: Defragment["add"] = (completion) => completion.onRejected(errNoSpace);
+  t.mock.method(Defragment.prototype, "add", reject);
   sized.set("retention-min", "1h");
 
   writeAndCompact(sized, 50);
@@ -110,7 +110,7 @@ test("returning free space does not interrupt a slow download, and is repeated a
   };
 
   for (let passedMs = 0; passedMs < 1.5 * heldMsMax; passedMs += 60_000) passMinute();
-  assert.equal(startTimes(sized).length, 1);
+  assert.equal(startTimes(sized).length, 2, "the first run has given up");
   assert.equal(leader.internals.numbers().openDownloads, 1);
 
   download.cancel();
