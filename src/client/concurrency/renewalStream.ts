@@ -17,8 +17,8 @@ export interface KeepAlive {
 export interface RenewalListener {
   /** @param ttlSec is not positive if the lease does not exist. */
   onResponse(request: KeepAlive, ttlSec: number, message: Uint8Array): void;
-  /** @param unanswered the leases whose keep-alives were lost with the stream. */
-  onEnd(error: EtcdError | undefined, unanswered: readonly Lease[]): void;
+  /** @param unanswered the oldest keep-alive of each lease that has had no response. */
+  onEnd(error: EtcdError | undefined, unanswered: readonly KeepAlive[]): void;
 }
 
 export class RenewalStream {
@@ -70,7 +70,7 @@ export class RenewalStream {
 
   #onEnd(error: EtcdError | undefined): void {
     if (this.#isCancelled) return;
-    const unanswered = [...this.#pending.values()].flat().map(({ lease }) => lease);
+    const unanswered = [...this.#pending.values()].flatMap((requests) => requests.slice(0, 1));
     this.#listener.onEnd(error, unanswered);
   }
 }

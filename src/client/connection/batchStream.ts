@@ -1,7 +1,15 @@
 // One stream to one member. Bytes that were read are returned to the member as credit for more.
 import type { EtcdError } from "../../base/errors.ts";
 import { messageCostBytes, type OpenHead, StreamFlag } from "../../protocol/batch/callBatch.ts";
+import { realTime } from "../platform.ts";
 import type { ClientStream, StreamReader } from "./channel.ts";
+
+/**
+ * A proxy may retire each connection of a busy program before its first response. A stream that
+ * moved at once would never receive anything, so it waits this long for its first message, and then
+ * stays for as long again.
+ */
+const servedMsMin = 2_000;
 
 export interface StreamSpec {
   readonly id: number;
@@ -27,6 +35,7 @@ export class BatchStream implements ClientStream {
   #paused = false;
   #halfClosed = false;
   #over = false;
+  #firstMessageMs: number | undefined;
   /** Called when either side has ended the stream. */
   onFinished: (() => void) | undefined;
 
@@ -39,10 +48,21 @@ export class BatchStream implements ClientStream {
     return this.#spec.followsLeader;
   }
 
+  /** Whether it lasts until the client ends it, as a watch or a stream of keep-alives does. */
+  get isEndless(): boolean {
+    return !this.#halfClosed;
+  }
+
   get head(): OpenHead {
     const { id, method, windowBytes, followsLeader } = this.#spec;
     const flags = followsLeader ? StreamFlag.requiresLeader : 0;
     return { id, method, creditBytes: windowBytes, flags };
+  }
+
+  /** Whether it should leave a draining connection, where it would keep a stopping server waiting. */
+  isDueToMove(goAwayMs: number): boolean {
+    const sinceMs = this.#firstMessageMs ?? goAwayMs;
+    return this.isEndless && realTime.nowMs() - sinceMs >= servedMsMin;
   }
 
   send(message: Uint8Array): void {
@@ -70,6 +90,7 @@ export class BatchStream implements ClientStream {
 
   onMessage(message: Uint8Array): void {
     if (this.#over) return;
+    this.#firstMessageMs ??= realTime.nowMs();
     this.#readBytes += messageCostBytes(message);
     this.#spec.reader.onMessage(message);
     this.#giveCredit();

@@ -47,7 +47,7 @@ export interface Transport {
   readonly cancelCount: number;
 }
 
-/** A call that the server has not processed, or a stream that must be opened again. */
+/** A call or stream that the server has not processed. */
 export interface ReturnedRequest {
   readonly id: number;
   /** The message of a call. */
@@ -69,6 +69,8 @@ export interface TransportListener extends ResponseVisitor {
    * @param returned oldest first. The transport has forgotten them.
    */
   onGoAway(returned?: readonly ReturnedRequest[]): void;
+  /** The server has refused this call without processing it, and may accept further ones. */
+  onRefused(id: number, message: Uint8Array): void;
   /** Only the first call has an effect. `failure` is undefined if the cause is unknown. */
   onClose(failure: ConnectFailure | undefined): void;
 }

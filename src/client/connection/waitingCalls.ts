@@ -14,6 +14,7 @@ export class WaitingCalls {
   readonly #calls = new Map<number, Waiting>();
   /** These precede `#calls`. They are kept apart, because that may be too long to be rebuilt. */
   #returned = new Map<number, Waiting>();
+  #isReturnedSorted = true;
   readonly #hold = new ProcessHold();
   #rejections = 0;
   /** For each connection, the number of its last rejection. */
@@ -28,12 +29,19 @@ export class WaitingCalls {
     this.#hold.set(true);
   }
 
-  /** Adds calls that are older than all others. It takes ownership of their messages. */
+  /** Adds calls that precede those that were never sent. It takes ownership of their messages. */
   prepend(calls: readonly UnsentCall[]): void {
-    const rejections = this.#rejections;
-    const all = [...calls.map((one) => ({ ...one, rejections })), ...this.#returned.values()];
-    this.#returned = new Map(all.map((one) => [one.call.id, one]));
+    for (const one of calls) {
+      this.#returned.set(one.call.id, { ...one, rejections: this.#rejections });
+      this.#isReturnedSorted = false;
+    }
     this.#hold.set(this.count > 0);
+  }
+
+  /** Refused calls return one at a time, and in any order. IDs begin again after 32 bits. */
+  #sortReturned(): void {
+    this.#returned = new Map([...this.#returned].sort(([a], [b]) => (a - b) | 0));
+    this.#isReturnedSorted = true;
   }
 
   delete(id: number): void {
@@ -42,6 +50,7 @@ export class WaitingCalls {
   }
 
   takeFirst(): Waiting | undefined {
+    if (!this.#isReturnedSorted) this.#sortReturned();
     const [first] = (this.#returned.size > 0 ? this.#returned : this.#calls).values();
     if (first !== undefined) this.delete(first.call.id);
     return first;

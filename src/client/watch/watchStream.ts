@@ -307,6 +307,13 @@ export class WatchStream {
     if (this.#waiting.size === 0) return;
 
     this.#channel.onUnreportedFailure?.();
+    if (error === errReconnected) {
+      // After a pause, the calls of a busy program may have used up the next connection too.
+      this.#onWorking();
+      this.#createAll();
+      return;
+    }
+
     if (this.#acceptedMs !== undefined) {
       this.#countAccepted(realTime.nowMs() - this.#acceptedMs, error);
     }
@@ -318,8 +325,7 @@ export class WatchStream {
 
   /** Warns if streams keep ending early, as when a proxy ends each at the same long message. */
   #countAccepted(lastedMs: number, error: EtcdError): void {
-    // A proxy may retire the connections of a busy program several times a second.
-    if (lastedMs >= stableStreamMs || error === errReconnected) {
+    if (lastedMs >= stableStreamMs) {
       this.#onWorking();
       return;
     }

@@ -10,6 +10,7 @@ import type {
   ClientStream,
   StreamReader,
 } from "../../../src/client/connection/channel.ts";
+import { errReconnected } from "../../../src/client/connection/retry.ts";
 import { parsed } from "../../../src/client/kv/results.ts";
 import { realTime } from "../../../src/client/platform.ts";
 import { decodeLeaseIdRequest } from "../../../src/protocol/proto/leaseCodec.ts";
@@ -56,6 +57,36 @@ test("a delayed response extends the lease from its own request, not from a retr
 
   advanceTo(12_000);
   assert.equal(lease.lost.aborted, true);
+});
+
+test("a keep-alive moves to the next connection at once, and keeps its time", async (t) => {
+  const advanceTo = mockClock(t);
+  const response = Uint8Array.of(0x10, 1, 0x18, 9);
+  const readers: StreamReader[] = [];
+  let bypassCount = 0;
+  const keeper = new LeaseKeeper({
+    closed: false,
+    unary: async () => response,
+    stream: (_path, reader) => {
+      readers.push(reader);
+      return { send() {}, halfClose() {}, cancel() {}, pause() {}, resume() {} };
+    },
+    openBypass: () => {
+      bypassCount++;
+      return undefined;
+    },
+    close() {},
+  });
+  await keeper.grant({ ttl: 9 });
+
+  // The first keep-alive is sent at 3 s, and is overdue a second later.
+  for (let count = 1; count <= 10; count++) {
+    advanceTo(3_000 + 100 * count);
+    readers.at(-1)?.onEnd(errReconnected);
+    assert.equal(readers.length, count + 1);
+  }
+
+  assert.equal(bypassCount, 1);
 });
 
 test("the time of the retries before a grant does not count against its lease", async (t) => {

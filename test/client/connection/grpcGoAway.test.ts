@@ -1,15 +1,17 @@
-// A client behind a proxy that retires its connections with a GOAWAY, as nginx does.
+// A client behind a proxy that retires its connections with a GOAWAY, as nginx does, or refuses
+// requests.
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { createServer, type ServerHttp2Stream } from "node:http2";
+import { constants, createServer, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { buffer } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
 import { framed, unframed } from "../../../src/client/connection/grpcMessages.ts";
 import { dialGrpc } from "../../../src/client/connection/grpcTransport.ts";
-import { Backoff } from "../../../src/client/connection/retry.ts";
+import { Backoff, errReconnected } from "../../../src/client/connection/retry.ts";
 import { SocketChannel, type SocketOptions } from "../../../src/client/connection/socketChannel.ts";
 import { readServerStream } from "../../../src/client/messages.ts";
+import { realTime } from "../../../src/client/platform.ts";
 import { turnsUntil } from "../../support/turns.ts";
 import { bytes, put, text } from "../fakeMember.ts";
 
@@ -18,6 +20,8 @@ interface ProxyOptions {
   readonly requestsMax: number;
   /** Responds to an accepted request. Default: it sends the message back. */
   readonly serve?: (stream: ServerHttp2Stream, message: string) => void;
+  /** Serves the requests that have no end, instead of `serve`. */
+  readonly serveEndless?: (stream: ServerHttp2Stream) => void;
 }
 
 function echo(stream: ServerHttp2Stream, message: string): void {
@@ -28,7 +32,7 @@ function echo(stream: ServerHttp2Stream, message: string): void {
 
 async function connectThroughProxy(
   t: TestContext,
-  { requestsMax, serve = echo }: ProxyOptions,
+  { requestsMax, serve = echo, serveEndless }: ProxyOptions,
   options: SocketOptions = {},
 ) {
   const seen = { connectionCount: 0, accepted: [] as string[] };
@@ -45,6 +49,7 @@ async function connectThroughProxy(
       requestCount++;
       if (requestCount > requestsMax) return;
       if (requestCount === requestsMax) session.goaway(0, stream.id);
+      if (serveEndless) return serveEndless(stream);
 
       const message = text(unframed(await buffer(stream)));
       seen.accepted.push(message);
@@ -135,4 +140,71 @@ test("a proxy that retires every new connection is dialled with growing pauses",
 
   assert.ok(seen.connectionCount <= pauses.mock.callCount());
   assert.match(`${[...channel.errors.values()]}`, /retires each new connection/);
+});
+
+test("an accepted stream leaves a retired connection only after it has been served", async (t) => {
+  let near: ServerHttp2Stream | undefined;
+  const serveEndless = (stream: ServerHttp2Stream): void => {
+    near = stream;
+    stream.respond();
+    stream.write(framed(bytes("first")));
+  };
+  const { channel } = await connectThroughProxy(t, { requestsMax: 1, serveEndless });
+  let nowMs = realTime.nowMs();
+  t.mock.method(realTime, "nowMs", () => nowMs);
+  const events: unknown[] = [];
+
+  channel.stream(put, {
+    onMessage: (message) => events.push(text(message)),
+    onEnd: (error) => events.push(error),
+  });
+  await turnsUntil(() => events.length > 0, "the first message");
+  assert.equal(events.join(), "first");
+
+  nowMs += 2_001;
+  near?.write(framed(bytes("second")));
+  await turnsUntil(() => events.at(-1) === errReconnected, "the stream moves");
+});
+
+const requestsMax = Number.POSITIVE_INFINITY;
+const refuse = (stream: ServerHttp2Stream): void => stream.close(constants.NGHTTP2_REFUSED_STREAM);
+
+test("refused writes are sent again in their order, before those that wait", async (t) => {
+  const limits = { callsAtOnceMax: 3 };
+  const held: ServerHttp2Stream[] = [];
+  const served: string[] = [];
+  let rounds = 0;
+  const serve = (stream: ServerHttp2Stream, message: string): void => {
+    if (rounds === 3) {
+      served.push(message);
+      echo(stream, message);
+      return;
+    }
+
+    held.push(stream);
+    if (held.length < limits.callsAtOnceMax) return;
+    rounds++;
+    for (const each of held.splice(0).reverse()) refuse(each);
+  };
+  const { channel, seen } = await connectThroughProxy(t, { requestsMax, serve }, { limits });
+  const pauses = t.mock.method(Backoff.prototype, "failed");
+  const messages = ["0", "1", "2", "3", "4", "5"];
+
+  await Promise.all(messages.map((one) => channel.unary(put, bytes(one))));
+
+  assert.deepEqual(served, messages);
+  assert.equal(seen.connectionCount, 1);
+  assert.ok(pauses.mock.calls.some(({ result = 0 }) => result > 0));
+});
+
+test("a write whose response has begun is not sent again after REFUSED_STREAM", async (t) => {
+  const serve = (stream: ServerHttp2Stream): void => {
+    stream.respond({}, { waitForTrailers: true });
+    stream.session?.ping(() => refuse(stream));
+  };
+  const { channel, seen } = await connectThroughProxy(t, { requestsMax, serve });
+
+  await assert.rejects(channel.unary(put, bytes("once")), /the stream was reset/);
+
+  assert.deepEqual(seen.accepted, ["once"]);
 });

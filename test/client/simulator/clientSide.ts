@@ -103,7 +103,9 @@ export class ClientSide implements Transport {
 
   #onGoAway(acceptedCount = Number.POSITIVE_INFINITY): void {
     const unprocessed = this.#requests.splice(acceptedCount);
-    const streams = this.#requests.filter(({ message }) => message === undefined);
+    // In a comparison with 0.18.0, the transport cancels the accepted streams too.
+    const leavesStreams = Reflect.has(this.#listener, "onRefused");
+    const streams = this.#requests.filter(({ message }) => message === undefined && !leavesStreams);
     for (const { id } of streams) this.cancel(id);
 
     if (this.isGrpc) this.#send((member) => member.onDrainAcknowledged());

@@ -234,9 +234,11 @@ export class MemberSide implements Receiver {
     for (const id of this.#streams.keys()) this.#fail(id, errStopped);
   }
 
-  /** A gRPC connection ends with its last call. */
+  /** A gRPC connection ends with its last call or stream. */
   #closeIfDrained(): void {
-    if (this.#isDrainAcknowledged && this.#waiting.size === 0) this.#socket.end();
+    const isIdle = this.#waiting.size === 0 && this.#streams.size === 0;
+    if (!this.#isDrainAcknowledged || !isIdle) return;
+    this.#afterMemberDelay(() => this.#socket.end());
   }
 
   /** The calls that were sent before the announcement arrived have been received. */
@@ -315,6 +317,7 @@ export class MemberSide implements Receiver {
 
     if (filtered === "close") this.#closeAsProxy(id);
     else if (filtered !== undefined) this.#fail(id, filtered);
+    else if (member.cluster.proxiesRefuseCalls) this.#refuse(id, message);
     else if (this.#isAnsweredByProxy) this.#failAsProxy(id, path);
     else if (this.#lacks(path)) this.#fail(id, errServiceNotServed(path));
     else if (needsLeader && member.leader === 0n) this.#fail(id, errNoLeader);
@@ -327,6 +330,15 @@ export class MemberSide implements Receiver {
     const isInUse = this.#streams.has(id);
     if (isInUse) this.reset();
     return isInUse;
+  }
+
+  /** The transport of 0.18.0 takes REFUSED_STREAM for any other reset. */
+  #refuse(id: number, message: Uint8Array): void {
+    this.member.cluster.refusedCallCount++;
+    this.#send((listener) => {
+      if (Reflect.has(listener, "onRefused")) listener.onRefused(id, message);
+      else listener.onFailure(id, streamReset);
+    });
   }
 
   /** HAProxy first resets the stream. */
@@ -699,6 +711,12 @@ export class MemberSide implements Receiver {
       cluster.listener.onDelivered?.(this, cluster);
       deliver(listener);
     };
-    this.#socket.write({ bytes: bytes || shortBytes, atClient });
+    this.#afterMemberDelay(() => this.#socket.write({ bytes: bytes || shortBytes, atClient }));
+  }
+
+  #afterMemberDelay(run: () => void): void {
+    const delayMs = this.#proxy?.memberDelayMs;
+    if (delayMs === undefined) run();
+    else this.member.cluster.time.after(delayMs, run);
   }
 }

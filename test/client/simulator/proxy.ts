@@ -20,6 +20,8 @@ export interface ProxyOptions {
   readonly services?: readonly string[];
   /** It retires a connection with this request, as nginx does, and ignores later ones. */
   readonly requestsMax?: number;
+  /** The round trip between the proxy and its member. Default: none. */
+  readonly memberDelayMs?: number;
 }
 
 export const isEtcdPath = (path: string): boolean => path.startsWith("/etcdserverpb.");

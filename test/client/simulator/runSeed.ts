@@ -17,6 +17,7 @@ import {
   splitRandom,
 } from "./scenario.ts";
 import { VirtualTime } from "./virtualTime.ts";
+import { drawWaitingScenario, findSituationOfSeed, playSituation } from "./waitingRun.ts";
 import { type Trace, type Violation, World } from "./world.ts";
 
 /** Tokens also expire when a fault begins. */
@@ -46,8 +47,21 @@ export async function runSeed(seed: number, options: SeedOptions = {}): Promise<
   );
   const samples = meters.flatMap((meter) => meter.samples);
 
+  if (violation !== undefined) return { scenario, violation, samples };
+
+  const situation = findSituationOfSeed(seed);
+  if (situation !== undefined) {
+    const waiting = await simulate(
+      drawWaitingScenario(random, situation),
+      random,
+      options,
+      (world) => playSituation(world, situation),
+    );
+    return { scenario, violation: waiting.violation, samples };
+  }
+
   const load = findLoadOfSeed(seed);
-  if (load === undefined || violation !== undefined) return { scenario, violation, samples };
+  if (load === undefined) return { scenario, violation, samples };
 
   const busy = await simulate(drawBusyScenario(random, load), random, options, (world) =>
     new BusyRun(world, load).play(),

@@ -12,7 +12,7 @@ import {
 import type { VirtualTime } from "./virtualTime.ts";
 
 export interface Violation {
-  readonly property: "Progress" | "Calm" | "Order" | "Identity" | "Busy" | "simulator";
+  readonly property: "Progress" | "Calm" | "Order" | "Identity" | "Busy" | "Waiting" | "simulator";
   readonly message: string;
   readonly atMs: number;
 }

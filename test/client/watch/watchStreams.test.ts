@@ -96,6 +96,7 @@ test("a watch that does not resume after faults resumes after a reconnection", a
   member.streams.delete(first);
   first.reader.onEnd(errReconnected);
 
+  assert.equal(member.streams.size, 1, "the next stream is opened at once");
   await turnsUntil(() => listKeys().join() === "a", "the watch resumes");
 });
 

@@ -63,9 +63,9 @@ function sendRequest(client: Http2Client, note: string, body = Buffer.alloc(0)) 
       seen.bytes += chunk.length;
       if (seen.reads) request.requestMore();
     },
-    onClose: (isUnprocessed) => {
+    onClose: (unprocessed) => {
       seen.isOver = true;
-      seen.isUnprocessed = isUnprocessed;
+      seen.isUnprocessed = unprocessed !== undefined;
     },
   });
 
