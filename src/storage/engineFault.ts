@@ -92,17 +92,26 @@ function describeNoSpace(space: MissingSpace | undefined): string {
 /** Two lines: the problem and its remedy. */
 function describeNoEngine(wanted: StoreEngine, reason: string): string {
   const { version, platform, arch } = process;
-  const otherRemedy = isExecutable()
-    ? "Mount /proc and allow the system call memfd_create, through which the executable loads LMDB, or keep everything in memory (quorlet dev --memory)."
-    : "Install again with optional packages (npm install --include=optional), or keep everything in memory (quorlet dev --memory; in a program, no dataDir).";
   const remedy =
     wanted === "node-lmdb"
       ? "Set --store-engine (in a program, storeEngine) to auto, which converts the store for lmdb. If init or join has stored the flag, repeat that command with the new value."
-      : otherRemedy;
+      : adviseOnLoading(reason);
   return [
     `a data directory needs LMDB, which cannot be loaded (Node ${version}, ${platform} ${arch}): ${reason}`,
     remedy,
   ].join("\n");
+}
+
+/** The dynamic loader's error for a library that is missing, or lacks a version of a symbol. */
+const systemLibraryError = /\.so[.\d]*: (version .* not found|cannot open shared object)/;
+
+function adviseOnLoading(reason: string): string {
+  if (systemLibraryError.test(reason)) {
+    return "A library of this system is too old or missing: LMDB needs glibc 2.34 and the libstdc++ of GCC 11, or later versions. Use a newer system or the container image, or keep everything in memory (quorlet dev --memory).";
+  }
+  return isExecutable()
+    ? "Mount /proc and allow the system call memfd_create, through which the executable loads LMDB, or keep everything in memory (quorlet dev --memory)."
+    : "Install again with optional packages (npm install --include=optional), or keep everything in memory (quorlet dev --memory; in a program, no dataDir).";
 }
 
 const formatHexId = (id: bigint): string => id.toString(16).padStart(16, "0");

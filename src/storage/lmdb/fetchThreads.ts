@@ -4,7 +4,7 @@
 // while it loads.
 import { Worker } from "node:worker_threads";
 import { systemClock } from "../../base/system.ts";
-import { workerFile } from "../../base/workerFile.ts";
+import { workerFile, workerFlags } from "../../base/workerFile.ts";
 import { parallelFetchesMax } from "../engine.ts";
 import type { FetchResult, FetchTask } from "./fetchPages.ts";
 
@@ -89,10 +89,9 @@ export class FetchThreads {
     this.#nextStartMs = systemClock.nowMs() + startIntervalMs;
     try {
       const resourceLimits = { maxYoungGenerationSizeMb: 1 };
-      // Do not pass on the flags of the process.
       const thread = new Worker(this.#script, {
         name: "fetch",
-        execArgv: [],
+        execArgv: workerFlags(),
         resourceLimits,
         workerData: this.#storeFile,
       });
