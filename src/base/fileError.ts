@@ -4,21 +4,21 @@
 import { convertingErrors } from "./attempt.ts";
 import { errorCode, errorMessage, isError } from "./builtins.ts";
 
-/** libuv has no name for EDQUOT, so Node reports its number: 122 on Linux, and 69 on macOS. */
-const quotaCodes: readonly unknown[] = [
-  "EDQUOT",
-  "Unknown system error -122",
-  "Unknown system error -69",
-];
+/** libuv has no name for EDQUOT, so only its number identifies it: on Linux, and on macOS. */
+const quotaErrnos: readonly unknown[] = [-122, -69];
 
-/** Whether the file system is full, or the quota that it grants to this user or directory. */
-export const isDiskFullError = (error: unknown): boolean =>
-  errorCode(error) === "ENOSPC" || quotaCodes.includes(errorCode(error));
+const isQuotaError = (error: unknown): boolean =>
+  isError(error) && "errno" in error && quotaErrnos.includes(error.errno);
+
+/** Whether the error or its cause is a full file system, or a quota that the file system enforces. */
+export function isDiskFullError(error: unknown): boolean {
+  if (errorCode(error) === "ENOSPC" || isQuotaError(error)) return true;
+  return isError(error) && isDiskFullError(error.cause);
+}
 
 /** The system's description, such as "no space left on device (ENOSPC)", or else the message. */
 export function fileErrorReason(error: unknown): string {
-  const isAtQuota = isSystemError(error) && quotaCodes.includes(errorCode(error));
-  if (isAtQuota) return "disk quota exceeded (EDQUOT)";
+  if (isQuotaError(error)) return "disk quota exceeded (EDQUOT)";
 
   const [, code, text] = /^(E[A-Z0-9]+): ([^,]+), \w+/.exec(errorMessage(error)) ?? [];
   if (code === undefined) return errorMessage(error);

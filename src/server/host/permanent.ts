@@ -2,6 +2,7 @@
 
 import { errorCode } from "../../base/builtins.ts";
 import { UnsupportedFeatureError } from "../../base/features.ts";
+import { isDiskFullError } from "../../base/fileError.ts";
 import { StartError } from "../../base/startError.ts";
 import { ExcludedError } from "../../member/agreement/handshakes.ts";
 import { NotForcedError } from "../../member/membership/forceAlone.ts";
@@ -28,6 +29,7 @@ export function isPermanent(error: unknown, phase: "start" | "run"): boolean {
     UnsupportedFeatureError,
   ];
   if (operatorErrors.some((kind) => error instanceof kind)) return true;
+  if (isDiskFullError(error)) return false;
 
   if (error instanceof StartError) return phase === "start" && !isOutOfFiles(error.cause);
   if (error instanceof DataDirError) return phase === "start" || error.failure.kind === "inUse";
