@@ -7,7 +7,17 @@ import { tempDir } from "../../bench/harness/tempDir.ts";
 import { attempt } from "../../src/base/attempt.ts";
 
 /** ramfs reports no size, and has none. */
-export type FileSystemKind = "tmpfs" | "ext4" | "ramfs";
+export type FileSystemKind = "tmpfs" | "ramfs" | "ext4" | "xfs" | "btrfs";
+
+/** The options of mkfs, and the least size that it accepts. The images are sparse. */
+const formats = {
+  ext4: { options: ["-m", "0", "-b", "4096"], mebibytesMin: 0 },
+  xfs: { options: [], mebibytesMin: 300 },
+  btrfs: { options: [], mebibytesMin: 128 },
+};
+
+/** `fill` writes this much, since a file system needs blocks for itself too. */
+const writtenBytesMin = 64 << 20;
 
 const run = (command: string, ...args: string[]): unknown =>
   execFileSync(command, args, { stdio: "ignore" });
@@ -23,18 +33,28 @@ export class SmallDisk {
     this.#lastFiller = path.join(mount, "last-filler");
   }
 
-  /** @returns undefined if the test is skipped. */
-  static mount(t: TestContext, kind: FileSystemKind, mebibytes: number): SmallDisk | undefined {
+  /**
+   * @param options for mkfs, or for mount if the file system has no image.
+   * @returns undefined if the test is skipped.
+   */
+  static mount(
+    t: TestContext,
+    kind: FileSystemKind,
+    mebibytes: number,
+    options: readonly string[] = [],
+  ): SmallDisk | undefined {
     const mount = path.join(tempDir(), "disk");
     const image = `${mount}.img`;
     fs.mkdirSync(mount);
 
     try {
-      if (kind === "ext4") {
-        run("mkfs.ext4", "-m", "0", "-b", "4096", image, `${mebibytes}M`);
-        run("mount", "-o", "loop", image, mount);
+      if (kind === "tmpfs" || kind === "ramfs") {
+        run("mount", "-t", kind, "-o", `size=${mebibytes}m`, ...options, kind, mount);
       } else {
-        run("mount", "-t", kind, "-o", `size=${mebibytes}m`, kind, mount);
+        const format = formats[kind];
+        run("truncate", "-s", `${Math.max(mebibytes, format.mebibytesMin)}M`, image);
+        run(`mkfs.${kind}`, ...format.options, ...options, image);
+        run("mount", "-o", "loop", image, mount);
       }
     } catch {
       t.skip(`may not mount ${kind}`);
@@ -46,6 +66,14 @@ export class SmallDisk {
 
   /** Lets another file take all blocks, except for `leftBytes`. */
   fill(leftBytes = 0): void {
+    // Allocating most of the space is much faster than writing it.
+    const { bavail, bsize } = fs.statfsSync(this.path);
+    const bulkBytes = bavail * bsize - leftBytes - writtenBytesMin;
+    if (bulkBytes > 0) {
+      const offset = fs.statSync(this.#filler, { throwIfNoEntry: false })?.size ?? 0;
+      attempt(() => run("fallocate", "-o", `${offset}`, "-l", `${bulkBytes}`, this.#filler));
+    }
+
     const fd = fs.openSync(this.#filler, "a");
     // ext4 rejects a large write while small ones still fit.
     for (const bytes of [1 << 20, 4096, 4096]) {
@@ -54,7 +82,7 @@ export class SmallDisk {
       fs.fsyncSync(fd);
     }
 
-    fs.ftruncateSync(fd, fs.fstatSync(fd).size - leftBytes);
+    if (leftBytes > 0) fs.ftruncateSync(fd, fs.fstatSync(fd).size - leftBytes);
     fs.fsyncSync(fd);
     fs.closeSync(fd);
 
@@ -63,9 +91,16 @@ export class SmallDisk {
     attempt(() => fs.appendFileSync(this.#lastFiller, Buffer.alloc(4096), { flush: true }));
   }
 
+  /** Limits the whole of a btrfs by a quota, which statfs does not show. */
+  setQuota(mebibytes: number): void {
+    run("btrfs", "quota", "enable", this.path);
+    run("btrfs", "quota", "rescan", "-W", this.path);
+    run("btrfs", "qgroup", "limit", `${mebibytes}M`, this.path);
+  }
+
   /** Undoes `fill`. */
   free(): void {
-    fs.truncateSync(this.#filler);
+    fs.rmSync(this.#filler);
     fs.rmSync(this.#lastFiller, { force: true });
     run("sync", "-f", this.path);
   }

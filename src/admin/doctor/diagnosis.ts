@@ -10,6 +10,7 @@ import { waitProblem } from "./clientWait.ts";
 import { copyProblems, type Problem, settingProblems } from "./comparison.ts";
 import { connectionRemedy } from "./connectionRemedy.ts";
 import { diskProblems } from "./disks.ts";
+import { lacksSpaceForSnapshot } from "./fullMember.ts";
 import { historyProblems } from "./history.ts";
 import type { MemberState, Members, Status } from "./memberState.ts";
 import { leaseProblems, memoryProblems } from "./memory.ts";
@@ -163,7 +164,7 @@ const hasSlowDisk = ({ syncMs = 0, syncTotalMs = 0, fastSyncs = 0 }: Status): bo
 
 /** Reports nothing if the member itself reports the cause, or is receiving a snapshot. */
 function* replicationProblems(member: MemberState, members: Members): Generator<Problem> {
-  if (!isStuck(member, members)) return;
+  if (!isStuck(member, members) || lacksSpaceForSnapshot(member, members)) return;
   if (member.status && (!hasLeader(member) || cannotVote(member.status))) return;
   if (members.some(({ status }) => status?.operations?.some(({ peer }) => peer === member.id))) {
     return;
@@ -210,17 +211,12 @@ function* memberProblems(
       `Check the disk and the kernel log. ${hasQuorum ? "If the disk has failed, replace the member." : "Keep the disk, which may have the only copy of the latest writes."} ${see("faults")}`,
     ],
     [
-      writeObstacle === "disk full",
-      "has a full disk",
-      `Free space on the file system of its data directory. ${see("faults")}`,
-    ],
-    [
       writeObstacle === "store backlog full",
       "applies no writes until its store has caught up",
       `Move its data to a faster disk, or give it as much memory as the other members. ${see("memory")}`,
     ],
     [
-      writeObstacle === "commit stalled",
+      writeObstacle === "commit stalled" && !lacksSpaceForSnapshot(member, members),
       "has writes that do not commit",
       `Check the disks of the other voters, and whether their links carry large packets. ${see("faults")}`,
     ],

@@ -4,6 +4,7 @@ import { reasonAtDiskReserve, reasonDiskShort } from "../../base/errors.ts";
 import { sizeText } from "../../base/text/sizeText.ts";
 import type { MetricValues } from "../metrics/metricValues.ts";
 import type { Problem } from "./comparison.ts";
+import { findDiskWithoutInodes, findFullMemberProblem } from "./fullMember.ts";
 import type { DiskLimitState, DiskState, MemberState, Members, Status } from "./memberState.ts";
 import type { SpaceRemedies } from "./spaceRemedies.ts";
 import { isNearDiskLimit } from "./spaceRemedies.ts";
@@ -17,8 +18,9 @@ export const parseDisks = (values: MetricValues): readonly DiskState[] =>
   ["store", "log"].flatMap((directory) => {
     const sizeBytes = values.get(`quorlet_disk_size_bytes{directory="${directory}"}`);
     const availableBytes = values.get(`quorlet_disk_available_bytes{directory="${directory}"}`);
+    const availableInodes = values.get(`quorlet_disk_available_inodes{directory="${directory}"}`);
     return sizeBytes && availableBytes !== undefined
-      ? { directory, sizeBytes, availableBytes }
+      ? { directory, sizeBytes, availableBytes, availableInodes }
       : [];
   });
 
@@ -31,22 +33,42 @@ export function parseDiskLimit(values: MetricValues): DiskLimitState | undefined
     bytes,
     usedBytes: values.get("quorlet_quota_used_bytes") ?? 0,
     isReserveTaken: values.get("quorlet_disk_reserve_taken") === 1,
+    fileBytes: values.get("etcd_mvcc_db_total_size_in_bytes"),
+    snapshotFailures:
+      sumSeries(values, "etcd_network_snapshot_receive_failures") -
+      sumSeries(values, "etcd_network_snapshot_receive_success"),
   };
+}
+
+function sumSeries(values: MetricValues, name: string): number {
+  let sum = 0;
+  for (const [series, value] of values) {
+    if (series.startsWith(`${name}{`)) sum += value;
+  }
+  return sum;
 }
 
 const isAtReserve = ({ status }: MemberState): boolean =>
   status?.errors.includes(reasonAtDiskReserve) === true;
 
-/** Reports at most one problem for a disk. A full disk is a problem of its own. */
+/** Reports at most one problem for a disk. */
 export function* diskProblems(members: Members, remedies: SpaceRemedies): Generator<Problem> {
   const isShort = members.some(({ status }) => status?.errors.includes(reasonDiskShort));
-  if (isShort) yield describeShortage(members, remedies);
+  // A member without inodes reports its reserve as reached, whatever space it has.
+  const withoutInodes = members.filter(({ status }) => status && findDiskWithoutInodes(status));
+  const full = members.filter((member) => isAtReserve(member) && !withoutInodes.includes(member));
+  if (isShort && (full.length > 0 || withoutInodes.length === 0)) {
+    yield describeShortage(members, full, remedies);
+  }
 
   for (const member of members) {
     const { name, status } = member;
-    if (status === undefined || status.writeObstacle === "disk full") continue;
+    if (status === undefined) continue;
 
-    if (!isAtReserve(member)) {
+    const problem = findFullMemberProblem(member, members, remedies);
+    if (problem !== undefined) {
+      yield problem;
+    } else if (!isAtReserve(member)) {
       yield* nearlyFullProblems(name, status, remedies);
     } else if (!isShort) {
       yield {
@@ -57,8 +79,7 @@ export function* diskProblems(members: Members, remedies: SpaceRemedies): Genera
   }
 }
 
-function describeShortage(members: Members, remedies: SpaceRemedies): Problem {
-  const full = members.filter(isAtReserve);
+function describeShortage(members: Members, full: Members, remedies: SpaceRemedies): Problem {
   const names = full.map(({ name }) => name).join(", ");
   const sentences = ["The cluster rejects writes that need space, because disk space is short."];
   if (full.length === 1) sentences.push(`${names} has reached the reserve of its disk.`);

@@ -4,6 +4,7 @@ import { shellWord } from "../../base/text/shellWord.ts";
 
 export const runbooks = {
   oneHost: ["guide/recovery.md", "One host"],
+  fullDisk: ["guide/recovery.md", "A full disk"],
   behindTunnel: ["guide/recovery.md", "Behind a tunnel"],
   replaceMember: ["guide/recovery.md", "Replace a member"],
   recovery: ["guide/recovery.md", "Recovery"],

@@ -66,6 +66,15 @@ export class SpaceRemedies {
       : `${start}, or ${discard} and run doctor again.`;
   }
 
+  /** @param status a member that is up to date. @returns the end of a sentence. */
+  describeShrinking(status: Status): string {
+    if (this.#isSuggested) return "free space as described above, and run doctor again.";
+    this.#isSuggested = true;
+
+    const discard = this.#describeDiscard(status);
+    return discard === undefined ? this.#deletion : `${discard}, and run doctor again.`;
+  }
+
   #hasSpaceFor(copyBytes: number): boolean {
     return this.#members
       .flatMap(({ status }) => status?.disks ?? [])
