@@ -30,7 +30,7 @@ const noSpace = { name: "EngineFault", message: /^no space left on the disk for 
 const smallRows = numbered({ from: 0, to: 10, valueBytes: 100 });
 const largeRows = numbered({ from: 10, to: 14, valueBytes: 1_400_000 });
 
-for (const kind of ["tmpfs", "ext4"] as const) {
+for (const kind of ["tmpfs", "ext4", "xfs"] as const) {
   onEachEngine(
     `a store on a full ${kind} is readable, and no copy of it begins`,
     async (engine, t) => {
@@ -46,7 +46,7 @@ for (const kind of ["tmpfs", "ext4"] as const) {
       const defragment = (): void =>
         convertStore(loadAddon(engine), { directory, owner: storeOwner, log: silentLog });
       assert.throws(defragment, {
-        message: /^no space left .*: defragmenting it takes .* only 0 B/,
+        message: /^no space left .*: defragmenting it takes .* only (0 B|\d+ KiB)/,
       });
 
       const backend = openLmdbBackend(options);

@@ -13,8 +13,9 @@ import {
   prepareStore,
   recoverStoreFiles,
 } from "../../src/storage/lmdb/lmdbBoot.ts";
+import type { SwapDone } from "../../src/storage/storeBackend.ts";
 import { trackUnsynced } from "../support/unsynced.ts";
-import { backendOptions, finished, numbered } from "./lmdb/storeFixture.ts";
+import { backendOptions, finished, numbered, submit } from "./lmdb/storeFixture.ts";
 
 const logBase = { index: LogIndex(9), term: Term(2) };
 const accepted = JSON.stringify(logBase);
@@ -131,5 +132,31 @@ test("a failed sync fails the opening, the completion or the installation of a s
 
     assert.equal(step, failing);
     t.mock.reset();
+  }
+});
+
+test("the old store stays in use if its copy cannot be renamed, unless the disk fails", async (t) => {
+  for (const code of ["EXDEV", "ENOSPC", "EIO"]) {
+    const { options, names } = memberWith({});
+    const backend = openLmdbBackend(options);
+    const incoming = backend.begin();
+    await finished((done) => incoming.finish(logBase, done));
+
+    t.mock.method(fs, "renameSync", () => {
+      throw Object.assign(new Error(code), { code });
+    });
+    const [error, isOldStoreInUse] = await new Promise<Parameters<SwapDone>>((resolve) =>
+      incoming.replace((...result) => resolve(result)),
+    );
+    t.mock.reset();
+    assert.ok(error instanceof EngineFault);
+    assert.equal(isOldStoreInUse === true, code !== "EIO");
+
+    if (isOldStoreInUse) {
+      await submit(backend.engine, { puts: numbered({ from: 0, to: 1, valueBytes: 1 }) });
+      backend.begin().abandon();
+    }
+    await backend.close();
+    if (isOldStoreInUse) assert.deepEqual(names(), ["store"]);
   }
 });
