@@ -86,6 +86,11 @@ function withEveryEvent(numbers: MemberNumbers, peer: MemberId): MemberNumbers {
     acceptingPeers: new Map([[peer, true]]),
     recoveryMethod: "restore",
     retentionMin: { mode: "revision", revisions: 1 },
+    minimumStop: {
+      limit: "quota",
+      writesPerSec: 0,
+      lowerMinimum: { mode: "revision", revisions: 1 },
+    },
     spaceForecasts: [{ name: "quota", bytes: 1, usedBytes: 0, secondsLeft: 1 }],
     leaseFlood: () => ({ client: "local", count: 1 }),
     prefixQuotas: () => [

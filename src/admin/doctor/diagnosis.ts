@@ -14,6 +14,7 @@ import { lacksSpaceForSnapshot } from "./fullMember.ts";
 import { historyProblems } from "./history.ts";
 import type { MemberState, Members, Status } from "./memberState.ts";
 import { leaseProblems, memoryProblems } from "./memory.ts";
+import { minimumProblems } from "./minimum.ts";
 import {
   cannotVote,
   hasLeader,
@@ -76,6 +77,7 @@ export function diagnose(
     ...quorumProblems(members, tolerance),
   );
   problems.push(...diskProblems(agreeing, remedies), ...historyProblems(agreeing, unquoted));
+  problems.push(...minimumProblems(agreeing, commandText, space));
   problems.push(...recoveryProblems(voters, kind, commandText), ...settingProblems(members));
   problems.push(...memoryProblems(members), ...leaseProblems(members, commandText));
   problems.push(...clientCertificateProblems(members));

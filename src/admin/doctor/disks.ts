@@ -2,16 +2,13 @@
 
 import { reasonAtDiskReserve, reasonDiskShort } from "../../base/errors.ts";
 import { sizeText } from "../../base/text/sizeText.ts";
+import { isDiskNearlyFull } from "../../member/space/spaceLimits.ts";
 import type { MetricValues } from "../metrics/metricValues.ts";
 import type { Problem } from "./comparison.ts";
 import { findDiskWithoutInodes, findFullMemberProblem } from "./fullMember.ts";
 import type { DiskLimitState, DiskState, MemberState, Members, Status } from "./memberState.ts";
 import type { SpaceRemedies } from "./spaceRemedies.ts";
 import { isNearDiskLimit } from "./spaceRemedies.ts";
-
-/** A disk is nearly full below both limits, as in the alert QuorletDiskNearlyFull. */
-const availableShareMin = 0.1;
-const availableBytesMin = 5 * 2 ** 30;
 
 /** @returns none for etcd, and for a member in memory. */
 export const parseDisks = (values: MetricValues): readonly DiskState[] =>
@@ -99,9 +96,7 @@ function* nearlyFullProblems(
   remedies: SpaceRemedies,
 ): Generator<Problem> {
   const { diskLimit, disks = [] } = status;
-  const disk = disks.find(
-    (one) => one.availableBytes < Math.min(availableShareMin * one.sizeBytes, availableBytesMin),
-  );
+  const disk = disks.find(isDiskNearlyFull);
 
   if (disk !== undefined) {
     yield {

@@ -1,13 +1,15 @@
 // The remedies for a store that is near its quota or the limit of its disk.
 
-import { computeCopyReserveBytes } from "../../member/store/spaceLimits.ts";
-import { nearlyFullShare, type SpaceAdvice } from "../../protocol/usage/advice.ts";
+import { fitsCopy } from "../../member/space/defragmentPolicy.ts";
+import { isNearlyFull } from "../../member/space/spaceLimits.ts";
+import { spaceRules } from "../../member/space/spaceRules.ts";
+import type { SpaceAdvice } from "../../protocol/usage/advice.ts";
 import type { CommandText } from "../text/commandText.ts";
 import type { Members, Status } from "./memberState.ts";
 import { see } from "./runbooks.ts";
 
 export const isNearDiskLimit = ({ diskLimit }: Status): boolean =>
-  diskLimit !== undefined && diskLimit.usedBytes > nearlyFullShare * diskLimit.bytes;
+  diskLimit !== undefined && isNearlyFull(diskLimit);
 
 export class SpaceRemedies {
   readonly #members: Members;
@@ -50,18 +52,18 @@ export class SpaceRemedies {
     const status = statuses.find(isNearDiskLimit);
     // Free pages inside the file do not return a reserve that other files have taken.
     const needsCopy = statuses.every(({ diskLimit }) => diskLimit?.isReserveTaken);
-    const fitsCopy = advice !== undefined && this.#hasSpaceFor(advice.copyBytes);
-    if (status === undefined || (needsCopy && !fitsCopy)) return `${enlarge}. ${see("freeSpace")}`;
+    const canCopy = advice !== undefined && this.#hasSpaceFor(advice.copyBytes);
+    if (status === undefined || (needsCopy && !canCopy)) return `${enlarge}. ${see("freeSpace")}`;
 
     if (this.#isSuggested) return `${enlarge}, or free space in the store as described above.`;
     this.#isSuggested = true;
-    if (advice?.step === "defragment" && fitsCopy) return `${advice.text} Run ${this.#defrag}.`;
+    if (advice?.step === "defragment" && canCopy) return `${advice.text} Run ${this.#defrag}.`;
 
     // The advice must not name a defragmentation for which there is no space.
     const start = advice?.step === "defragment" ? enlarge : `${this.#contents} ${enlarge}`;
     const discard = advice?.step === "delete" ? undefined : this.#describeDiscard(status);
     if (discard === undefined) return `${start}, or ${this.#deletion}`;
-    return fitsCopy
+    return canCopy
       ? `${start}, or ${discard} and ${this.#defrag}.`
       : `${start}, or ${discard} and run doctor again.`;
   }
@@ -79,7 +81,7 @@ export class SpaceRemedies {
     return this.#members
       .flatMap(({ status }) => status?.disks ?? [])
       .filter(({ directory }) => directory === "store")
-      .every(({ availableBytes: free }) => copyBytes <= free - computeCopyReserveBytes(free));
+      .every(({ availableBytes }) => fitsCopy(spaceRules, copyBytes, availableBytes));
   }
 
   #describeDiscard({ compactableRevision }: Status): string | undefined {

@@ -8,6 +8,7 @@ import { readBootId } from "../../base/system.ts";
 import type { DiskPort, FreeSpace } from "../../member/ports.ts";
 import { measureFileSystem } from "../../storage/fileSystemSpace.ts";
 import { dataName } from "../../storage/lmdb/lmdbBoot.ts";
+import { findSegmentBytes } from "./segmentSize.ts";
 
 interface Folders {
   readonly store: string;
@@ -19,6 +20,7 @@ export function createDiskPort(folders: Folders, isEnding: () => boolean): DiskP
   const host = readBootId() ?? hostname();
   return {
     id: crc32c(Buffer.from(`${host} ${statSync(folders.store).dev}`)),
+    segmentBytes: findSegmentBytes(folders.log),
     measure: (done) => {
       const report = (free: FreeSpace): void => {
         if (!isEnding()) done(free);
