@@ -15,13 +15,14 @@ import { bootMember } from "../../src/member/boot.ts";
 import type { Member } from "../../src/member/member.ts";
 import type { ProposalCompletion } from "../../src/member/service.ts";
 import { defaultMemberSettings } from "../../src/member/settings.ts";
+import { spaceRules } from "../../src/member/space/spaceRules.ts";
 import { encodePutRequest } from "../../src/protocol/proto/encodeRequests.ts";
 import { Writer } from "../../src/protocol/proto/writer.ts";
 import { EventLoop } from "../../src/server/host/eventLoop.ts";
 import { GarbageLimit } from "../../src/server/host/memory/garbageLimit.ts";
 import { openStore } from "../../src/server/host/openStore.ts";
 import { PeerNetwork } from "../../src/server/host/peerNetwork.ts";
-import { recentLogBytesMax, segmentBytesMax } from "../../src/server/settings.ts";
+import { recentLogBytesMax } from "../../src/server/settings.ts";
 import { CommandKind } from "../../src/state/apply/command.ts";
 import type { StoreBackend } from "../../src/storage/storeBackend.ts";
 import { FsLogDisk } from "../../src/storage/wal/diskFs.ts";
@@ -201,7 +202,7 @@ function openLog(
     owner: { clusterId, memberId },
     salt: () => randomBytes(8).readBigUInt64LE(),
     defer: (run) => void setImmediate(run),
-    segmentBytesMax,
+    segmentBytesMax: spaceRules.bytes.segment,
     sync: "auto",
     membership,
     mayCreate: true,

@@ -28,7 +28,6 @@ export interface ServerSettings extends MemberSettings {
 
 /** Log entries kept in memory for peers that lag slightly. */
 export const recentLogBytesMax = 4 << 20;
-export const segmentBytesMax = 16 << 20;
 
 const defaults: ServerSettings = {
   ...defaultMemberSettings,
