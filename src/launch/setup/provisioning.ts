@@ -7,6 +7,7 @@ import type { ClusterConnection } from "../../admin/connection/clusterConnection
 import { Failure } from "../../admin/failure.ts";
 import { utf8Bytes } from "../../base/bytes.ts";
 import { prefixEnd } from "../../client/kv/requests.ts";
+import { newClusterRetentionMin } from "../../member/settings.ts";
 import { normalizeSetting, requireSetting } from "../../protocol/config/settings.ts";
 import { configPaths, settingRequest } from "../../protocol/proto/configCodec.ts";
 import type { Fields, Message } from "../../protocol/proto/message.ts";
@@ -15,7 +16,7 @@ import { Writer } from "../../protocol/proto/writer.ts";
 const productionSettings = [
   ["storage-quota", "2GiB"],
   ["retention", "72h"],
-  ["retention-min", "1h"],
+  ["retention-min", newClusterRetentionMin],
 ] as const;
 /** A larger store, as from a backup, would soon exceed that quota. */
 const storeBytesMax = 2 ** 30;

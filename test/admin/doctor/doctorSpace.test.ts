@@ -105,7 +105,7 @@ test("a cluster that never compacts has a problem once a limit is less than a we
     /m2 reaches the memory limit of its index \(100 MiB\) in about 144 h/,
   );
   assert.deepEqual(report.join().match(/"quorlet .*?"/g), [
-    '"quorlet config set retention-min 1h"',
+    '"quorlet config set retention-min 5m"',
   ]);
 });
 

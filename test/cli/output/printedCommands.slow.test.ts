@@ -82,7 +82,7 @@ test("on the host of an init cluster, the advice of doctor and of a failed comma
   const advised = (await quorlet("doctor")).stdout;
   assert.match(advised, /^Note: +Automatic compaction is off/m);
   await runPrinted(/"(quorlet config set .*?)"/.exec(advised)?.[1]);
-  assert.equal((await quorlet("config get retention-min")).stdout, "1h\n");
+  assert.equal((await quorlet("config get retention-min")).stdout, "5m\n");
 
   for (let i = 0; (await quorlet("put a", "x".repeat(500_000))).code === 0; i++) assert.ok(i < 20);
   const { stdout } = await quorlet("doctor");

@@ -26,7 +26,7 @@ export type User = "root" | (typeof teams)[number];
 
 const settings = {
   retention: "72h",
-  "retention-min": "1h",
+  "retention-min": "5m",
   "storage-quota": "2GiB",
 } as const;
 export const quotaPrefixes = ["/app/", "/team/"] as const;

@@ -30,7 +30,7 @@ test("init records retention-min once, and a restore does not record it", async 
   await using host = new SetupHost();
   const init = await buildInitLine();
   const first = await ready(host.quorlet(init));
-  assert.equal(await readMinimumOf(host), "1h");
+  assert.equal(await readMinimumOf(host), "5m");
 
   const file = join(tempDir(), "state.db");
   await succeeds(host.quorlet(["config", "unset", "retention-min"]));
@@ -59,12 +59,12 @@ test("autojoin records retention-min", { skip: await noLoopbackReason() }, async
   const ports = `--client-port ${client} --peer-port ${peer} --coordination-port ${coordination}`;
   const line = `autojoin --hosts 127.0.0.1{} --advertise 127.0.0.10 --size 1 ${ports}`;
   await ready(host.quorlet([...line.split(" "), "--shared-dir", tempDir()]));
-  assert.equal(await readMinimumOf(host), "1h");
+  assert.equal(await readMinimumOf(host), "5m");
 });
 
 test("dev records retention-min, unless automatic compaction is turned off", async () => {
   for (const [flags, expected] of [
-    [[], "1h"],
+    [[], "5m"],
     [[noCompaction], "off"],
   ] as const) {
     await using host = new SetupHost();
