@@ -4,6 +4,7 @@ import { sizeClients } from "./clients.ts";
 import { interruptedReason } from "./failures.ts";
 import { interrupted } from "./interrupt.ts";
 import type { BenchOptions } from "./options.ts";
+import { estimateFootprints } from "./plannedWrites.ts";
 import {
   achievedShareMin,
   type BenchResult,
@@ -40,10 +41,12 @@ export async function runCapacity(options: CapacityOptions, onResult: OnResult):
     const [error] = Object.keys(estimate.errors);
     if (error !== undefined) throw new Error(`${target.name}: error while warming up: ${error}`);
 
+    const permanent = target.permanentRate?.(estimateFootprints("run", options, target.scope));
     await searchRate(estimate.perSec / 4, steps, async (rate) => {
       const clients = sizeClients(rate, p99, options.clients);
       const result = await run({ rate, clients });
-      const step = { rate, targetMs: p99, outcome: classifyStep(result, rate, options) };
+      const outcome = classifyStep(result, rate, options);
+      const step = { rate, targetMs: p99, outcome, ...(permanent && { permanent }) };
       onResult({ ...result, row: workload?.name ?? "", section: "capacity", step });
       return step.outcome === "met";
     });

@@ -10,6 +10,7 @@ import {
   resources,
   times,
 } from "../src/admin/check/footprint.ts";
+import type { LoadFootprint } from "../src/admin/check/permanentRate.ts";
 import { maxOf, minOf } from "../src/base/collections/extremes.ts";
 import type { Scope } from "./load/scope.ts";
 import type { BenchOptions, LoadKind } from "./options.ts";
@@ -158,17 +159,13 @@ export function warmUpWrites(
   return { operations, bytes: operations * each.storeBytes };
 }
 
-interface Footprints {
-  /** The footprint of the initial keys. */
-  readonly fill: Footprint;
-  /** The footprint of the average operation. */
-  readonly each: Footprint;
+interface Footprints extends LoadFootprint {
   /** Replaces `each` while the key space is incomplete, which is for `creatingMax` operations. */
   readonly creating: Footprint;
   readonly creatingMax: number;
 }
 
-function estimateFootprints(
+export function estimateFootprints(
   verb: LoadKind,
   options: BenchOptions,
   { prefix, meter }: Keys,

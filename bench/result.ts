@@ -1,6 +1,7 @@
 // The result of one run, which --json prints as one line. Optional fields can be missing,
 // because the files of all releases must remain readable.
 
+import type { PermanentRate } from "../src/admin/check/permanentRate.ts";
 import { maxOf } from "../src/base/collections/extremes.ts";
 import type { Explanation } from "./explain/explanation.ts";
 import { variantText } from "./lists.ts";
@@ -181,6 +182,8 @@ export const listWatchRows = ({ operations = [] }: BenchResult): readonly Operat
 export interface CapacityStep {
   readonly rate: number;
   readonly targetMs: number;
+  /** The rate for which the cluster's limits can hold the history of its retention-min. */
+  readonly permanent?: PermanentRate;
   readonly outcome:
     | "met"
     | "too slow"

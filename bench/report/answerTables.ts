@@ -16,7 +16,7 @@ import { formatDoubt, spreadText } from "./overview.ts";
 import type { Entry, Question } from "./question.ts";
 import { isRelevant } from "./runConclusion.ts";
 import {
-  capacityLimit,
+  capacityNotes,
   capacityTable,
   capacityText,
   caveatOf,
@@ -236,7 +236,5 @@ const capacitiesTable = (steps: Side): Table => ({
       side.findLast(({ step }) => step?.rate === findCapacity(side))?.latencyMs ?? {};
     return [side[0]?.name ?? "", capacityText(side), digits(p50), digits(p99)];
   }),
-  note: [...new Set(groupBySide(steps).flatMap((side) => capacityLimit(side).note ?? []))].join(
-    " ",
-  ),
+  note: [...new Set(groupBySide(steps).flatMap(capacityNotes))].join(" "),
 });

@@ -396,6 +396,21 @@ export function capacityLimit(results: readonly BenchResult[]): {
   return { isLowerBound: false };
 }
 
+/** What qualifies the result of a capacity search. */
+export function capacityNotes(steps: readonly BenchResult[]): readonly string[] {
+  const { note } = capacityLimit(steps);
+  const notes = note === undefined ? [] : [note];
+
+  const { name, step } = steps[0] ?? {};
+  if (step?.permanent !== undefined && step.permanent.perSec < findCapacity(steps)) {
+    const { perSec, minimum } = step.permanent;
+    notes.push(
+      `Permanently, ${name} has space for only about ${perSec} operations per second, or fewer beside other data, because it keeps ${minimum} of history. Raise its limits, or lower retention-min.`,
+    );
+  }
+  return notes;
+}
+
 export function capacityText(steps: readonly BenchResult[]): string {
   const capacity = findCapacity(steps);
   if (capacity === 0) return "no rate found";
@@ -424,6 +439,6 @@ export function capacityTable(results: readonly BenchResult[]): Table {
       `${integerText(100 * run.load.busy)}%`,
       run.step?.outcome ?? "",
     ]),
-    note: capacityLimit(steps).note ?? "",
+    note: capacityNotes(steps).join(" "),
   };
 }

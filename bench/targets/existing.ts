@@ -120,6 +120,7 @@ export async function existingTarget(
     admit,
     scope: metered,
     free: () => guard.free(),
+    permanentRate: (load) => guard.permanentRate(load),
     access: async () => {
       // The first member may be restarting.
       let login = logInAt(endpoints[0] ?? "");

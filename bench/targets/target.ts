@@ -1,6 +1,7 @@
 // The cluster that a benchmark measures.
 
 import type { Footprint } from "../../src/admin/check/footprint.ts";
+import type { LoadFootprint, PermanentRate } from "../../src/admin/check/permanentRate.ts";
 import { callMethod as callMember, headerOf } from "../../src/admin/connection/callMethod.ts";
 import type { ClusterConnection } from "../../src/admin/connection/clusterConnection.ts";
 import { errorMessage } from "../../src/base/builtins.ts";
@@ -38,6 +39,8 @@ export interface Target extends AsyncDisposable, Label {
   admit?(writes: PlannedWrites): Promise<void>;
   /** Returns how much the benchmark may still write to an existing cluster. */
   free?(): Promise<Footprint>;
+  /** Returns the rate at which an existing cluster has space for the load's history. */
+  permanentRate?(load: LoadFootprint): PermanentRate | undefined;
   /** Keeps the stores out of the page cache until disposal. Only --uncached provides it. */
   evict?(): Promise<AsyncDisposable & { readonly pid: number }>;
   /** Removes the limit of --cpu-limit until disposal. */

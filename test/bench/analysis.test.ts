@@ -72,6 +72,17 @@ test("a capacity search warns about a busy machine also in the steps that failed
   assert.deepEqual(tables.at(-1)?.rows, [["a: put × 1 at 10/s", "1.00 cores were busy elsewhere"]]);
 });
 
+test("a capacity comes with the permanent rate only if that is lower", () => {
+  const findNote = (perSec: number): string => {
+    const permanent = { perSec, minimum: "5m" };
+    const step = { rate: 1_000, targetMs: 10, outcome: "met", permanent } as const;
+    return summaryTables([resultOf({ section: "capacity", step })])[0]?.note ?? "";
+  };
+
+  assert.match(findNote(400), /only about 400 operations per second.* keeps 5m of history/);
+  assert.doesNotMatch(findNote(1_000), /Permanently/);
+});
+
 test("a capacity is only a lower bound if the generator was the limit or the steps ran out", () => {
   const step = (rate: number, busy: number) => {
     const result = resultOf({ section: "capacity", perSec: 52_000, load: { cpuUs: 1, busy } });

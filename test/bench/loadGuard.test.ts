@@ -7,6 +7,7 @@ import { newAllowance, readSpent, record } from "../../src/admin/check/allowance
 import { noFootprint } from "../../src/admin/check/footprint.ts";
 import { LoadGuard } from "../../src/admin/check/loadGuard.ts";
 import { MemberCeilings } from "../../src/admin/check/memberCeilings.ts";
+import { estimatePermanentRate } from "../../src/admin/check/permanentRate.ts";
 import { computeHeadroom } from "../../src/admin/check/thresholds.ts";
 import { metricValues } from "../../src/admin/metrics/metricValues.ts";
 import { spaceRules } from "../../src/member/space/spaceRules.ts";
@@ -23,6 +24,25 @@ const store = (used: number, quota = 1_000): string =>
 
 const headroom = (page: string, { mayCompact = false } = {}) =>
   Object.fromEntries(computeHeadroom({ metrics: metricValues(page) }, { ...scope, mayCompact }));
+
+test("the permanent rate follows from the tightest limit and the minimum of history", () => {
+  const each = { ...noFootprint, storeBytes: 1_000, indexBytes: 10 };
+  const estimate = (minimum: string, quota: number, index: number, load = each) => {
+    const lines = [
+      `quorlet_retention_min_info{value="${minimum}"} 1`,
+      `quorlet_space_limit_bytes{limit="quota"} ${quota}`,
+      `quorlet_space_limit_bytes{limit="index"} ${index}`,
+    ];
+    const metrics = metricValues(lines.join("\n"));
+    return estimatePermanentRate(metrics, { fill: noFootprint, each: load })?.perSec;
+  };
+
+  assert.equal(estimate("5m", 350e6, 1e9), 1_000);
+  assert.equal(estimate("50m", 350e6, 1e9), 100);
+  assert.equal(estimate("5m", 350e6, 0.7e6), 200);
+  assert.equal(estimate("5m", 350e6, 1e9, noFootprint), undefined);
+  assert.equal(estimate("1000 revisions", 350e6, 1e9), undefined);
+});
 
 test("the headroom ends a tenth below the size at which a server acts", () => {
   assert.deepEqual(headroom(quorlet + store(100)), { storage: 575 });

@@ -14,6 +14,7 @@ import {
 } from "./allowance.ts";
 import { buildFootprint, type Footprint, type Resource } from "./footprint.ts";
 import { MemberCeilings } from "./memberCeilings.ts";
+import { estimatePermanentRate, type LoadFootprint, type PermanentRate } from "./permanentRate.ts";
 import { isEtcd, type LoadScope } from "./thresholds.ts";
 
 export interface GuardedCluster {
@@ -95,6 +96,14 @@ export class LoadGuard implements Disposable {
         ),
       ),
     );
+  }
+
+  /** Returns the rate of the member with the tightest limits. */
+  permanentRate(load: LoadFootprint): PermanentRate | undefined {
+    const [lowest] = this.#members
+      .flatMap(({ reading }) => estimatePermanentRate(reading.metrics, load) ?? [])
+      .sort((a, b) => a.perSec - b.perSec);
+    return lowest;
   }
 
   async admit(plan: Footprint): Promise<Admission> {

@@ -8,7 +8,7 @@ import { compactionShares, shortShare } from "../../member/space/spaceLimits.ts"
 import { divideDisk } from "../../member/space/spacePolicy.ts";
 import { spaceRules } from "../../member/space/spaceRules.ts";
 import type { Message } from "../../protocol/proto/message.ts";
-import { labelValue, type MetricValues } from "../metrics/metricValues.ts";
+import { findLabelValues, labelValue, type MetricValues } from "../metrics/metricValues.ts";
 import { hasRetentionMin } from "../metrics/retentionMin.ts";
 import type { LimitName } from "./allowance.ts";
 
@@ -130,9 +130,3 @@ function revisionsLeft(metrics: MetricValues): number {
     reservedShare * retained,
   );
 }
-
-/** The last label's values, in the series whose text up to that value is `start`. */
-const findLabelValues = (metrics: MetricValues, start: string): readonly string[] =>
-  [...metrics.keys()]
-    .filter((name) => name.startsWith(start))
-    .map((name) => name.slice(start.length, -'"}'.length));

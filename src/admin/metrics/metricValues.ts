@@ -15,3 +15,9 @@ export function metricValues(page = ""): MetricValues {
 
 export const labelValue = (escaped: string): string =>
   escaped.replace(/\\(.)/g, (_, character) => (character === "n" ? "\n" : character));
+
+/** The last label's values, in the series whose text up to that value is `start`. */
+export const findLabelValues = (metrics: MetricValues, start: string): readonly string[] =>
+  [...metrics.keys()]
+    .filter((name) => name.startsWith(start))
+    .map((name) => name.slice(start.length, -'"}'.length));
