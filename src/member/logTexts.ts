@@ -12,6 +12,8 @@ export const logTexts = {
   earlyCompaction: "compacting history early: the database is near its quota",
   earlyCompactionForSpace: "compacting history early: memory or disk space is short",
   earlyCompactionForPrefix: "compacting history early: the prefix",
+  minimumKeepsLess:
+    "when space is short, less history may be kept than --auto-compaction-retention asks for",
   minimumStopsWrites:
     "writes have stopped, because the history that retention-min keeps does not fit",
   historyDiffers: "the history of a peer differs",

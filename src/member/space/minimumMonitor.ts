@@ -1,11 +1,17 @@
-// Notices when retention-min is what stops the writes, and says so in the log and the metrics.
+// Reports when retention-min keeps less than this member's flags ask for, and when it keeps so much
+// that the writes stop.
 import { type Retention, retention } from "../../protocol/config/values.ts";
 import { prefixText } from "../../state/config/quotaChecks.ts";
 import type { PrefixQuota } from "../../state/mvcc/prefixQuotas.ts";
 import { Table } from "../../storage/engine.ts";
 import type { MemberContext } from "../context.ts";
 import { logTexts } from "../logTexts.ts";
-import { adviseOnMinimum, type MinimumAdvice, type StopFacts } from "./minimumPolicy.ts";
+import {
+  adviseOnMinimum,
+  type MinimumAdvice,
+  mayKeepLess,
+  type StopFacts,
+} from "./minimumPolicy.ts";
 import type { Space } from "./space.ts";
 import type { SpaceLimitName } from "./spaceLimits.ts";
 
@@ -28,6 +34,7 @@ export class MinimumMonitor {
     this.#minimum = minimum;
     this.#context = context;
     this.#space = space;
+    this.#warnAboutFlag();
   }
 
   /**
@@ -52,6 +59,18 @@ export class MinimumMonitor {
     if (this.stop !== undefined && !wasStopped) this.#log(this.stop);
   }
 
+  #warnAboutFlag(): void {
+    const { settings, ports } = this.#context;
+    const wanted = settings.autoCompaction;
+    if (wanted === undefined || !mayKeepLess(this.#minimum, wanted)) return;
+
+    ports.log.warn(logTexts.minimumKeepsLess, {
+      "auto-compaction-retention": retention.format(wanted),
+      "retention-min": retention.format(this.#minimum),
+      remedy: `to stop writes instead, run: ${formatCommand(wanted)}`,
+    });
+  }
+
   #findStoreCause(): Cause | undefined {
     const limit = this.#space.stoppingLimit;
     if (limit === undefined) return undefined;
@@ -69,13 +88,12 @@ export class MinimumMonitor {
   }
 
   #log({ limit, prefix, writesPerSec, lowerMinimum }: MinimumStop): void {
-    const command = `quorlet config set retention-min ${formatArgument(lowerMinimum)}`;
     this.#context.rateLimitedLog.warn(logTexts.minimumStopsWrites, logTexts.minimumStopsWrites, {
       limit,
       ...(prefix !== undefined && { prefix: prefixText(prefix) }),
       "retention-min": retention.format(this.#minimum),
       ...(writesPerSec > 0 && { fits: `about ${writesPerSec} writes per second` }),
-      remedy: `raise the limit, or keep less history with: ${command}`,
+      remedy: `raise the limit, or keep less history with: ${formatCommand(lowerMinimum)}`,
     });
   }
 }
@@ -95,7 +113,8 @@ function findPrefixCause(fullPrefixes: readonly PrefixQuota[]): Cause | undefine
   };
 }
 
-function formatArgument(minimum: Retention): string {
+function formatCommand(minimum: Retention): string {
   const text = retention.format(minimum);
-  return text.includes(" ") ? `'${text}'` : text;
+  const argument = text.includes(" ") ? `'${text}'` : text;
+  return `quorlet config set retention-min ${argument}`;
 }

@@ -10,6 +10,14 @@ const historyShareMin = 0.25;
 const suggestedMsMax = 300_000;
 const loweringFactor = 4;
 
+/** Whether early compactions may discard history that `wanted` asks for. */
+export function mayKeepLess(minimum: Retention, wanted: Retention): boolean {
+  if (minimum.mode === "periodic") {
+    return wanted.mode !== "periodic" || minimum.periodMs < wanted.periodMs;
+  }
+  return wanted.mode !== "revision" || minimum.revisions < wanted.revisions;
+}
+
 export interface LimitUse {
   readonly bytes: number;
   /** What a compaction does not free. */
