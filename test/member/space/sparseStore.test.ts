@@ -60,6 +60,18 @@ test("on a nearly full disk, a member returns free space at once", () => {
   assert.ok(sized.freeBytes(sized.leader.id) > 280 * kib);
 });
 
+test("an optional copy gives up before it takes the reserve", (t) => {
+  const add = t.mock.method(Defragment.prototype, "add", () => {});
+  const disk = { sizeBytes: 9_000 * kib };
+  const sized = new SizedCluster([disk, disk, disk]);
+  sized.finish(put(sized.leader, "live", Buffer.alloc(20 * kib)));
+  writeAndCompact(sized, 50);
+  sized.cluster.tick(hourTicks + 20);
+
+  const [, options] = add.mock.calls[0]?.arguments ?? [];
+  assert.equal(options?.keptFreeBytes?.(100 * kib), 51 * kib);
+});
+
 test("a failed defragmentation is repeated early only if the store has shrunk", (t) => {
   const sized = new SizedCluster(disksOf(300));
   const rejectOnce: Defragment["add"] = (completion) => completion.onRejected(errNoSpace);

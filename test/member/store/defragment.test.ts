@@ -15,9 +15,11 @@ import {
 import { copyRowsMax } from "../../../src/member/store/storeCopy.ts";
 import { StoreLocks } from "../../../src/member/store/storeLocks.ts";
 import { writeOperations } from "../../../src/server/metrics/doctorFamilies.ts";
+import { override } from "../../../src/simulator/doubles.ts";
 import { Table } from "../../../src/storage/engine.ts";
 import { MemoryBackend } from "../../../src/storage/memory/memoryBackend.ts";
 import { MemoryEngine } from "../../../src/storage/memory/memoryEngine.ts";
+import type { IncomingStore } from "../../../src/storage/storeBackend.ts";
 import { MetricsText } from "../../../src/telemetry/metricsText.ts";
 import { command } from "../../state/apply/support.ts";
 import { numbered } from "../../storage/lmdb/storeFixture.ts";
@@ -276,6 +278,28 @@ test("a defragmentation fails on a full disk, and the member keeps running", () 
     MemoryEngine.prototype.submit = submit;
   }
 
+  assert.deepEqual(cluster.faults, []);
+  putMany(cluster, 10);
+  assertEqualStates(cluster);
+});
+
+test("a member continues if a failed replacement has left its store in use", (t) => {
+  const cluster = started(4);
+  putMany(cluster, 10);
+  const { begin } = MemoryBackend.prototype;
+  t.mock.method(MemoryBackend.prototype, "begin", function (this: MemoryBackend): IncomingStore {
+    const incoming = begin.call(this);
+    return override(incoming, {
+      replace: (done) => {
+        incoming.abandon();
+        done(new Error("EXDEV"), true);
+      },
+    });
+  });
+
+  const requested = ask(cluster.leader());
+  cluster.tick(3);
+  assert.equal(requested.error?.message, "etcdserver: cannot defragment: EXDEV");
   assert.deepEqual(cluster.faults, []);
   putMany(cluster, 10);
   assertEqualStates(cluster);
