@@ -1,6 +1,6 @@
 // The page layout: the logged-in user, the current view and the cluster's health.
 import { type ComponentType, Fragment } from "preact";
-import { useEffect, useMemo, useState } from "preact/hooks";
+import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { Credentials } from "../client/connection/channel.ts";
 import { ClusterView } from "./cluster/clusterView.tsx";
 import { Connecting } from "./connecting.tsx";
@@ -44,7 +44,9 @@ const views: readonly [View, ...View[]] = [
 export function App() {
   // The password stays in this tab's memory: nothing is stored, and there is no cookie to misuse.
   const [credentials, setCredentials] = useState<Credentials>();
-  const session = useMemo(() => new Session(credentials), [credentials]);
+  const latest = useRef<Session | undefined>(undefined);
+  const session = useMemo(() => new Session(credentials, latest.current), [credentials]);
+  latest.current = session;
   useEffect(() => () => session.close(), [session]);
 
   // The user may kill the member that serves the simulator's script.
@@ -103,7 +105,11 @@ export function App() {
         )}
         {phase === "connecting" && <Connecting session={session} />}
         {phase === "needsLogin" && (
-          <Login rejectedUser={credentials?.user} onLogIn={setCredentials} />
+          <Login
+            rejectedUser={credentials?.user}
+            wasAccepted={session.wasOpen}
+            onLogIn={setCredentials}
+          />
         )}
         {phase === "rejected" && <RejectedCommand error={session.connectionError.value} />}
         {!isClusterView && (

@@ -6,10 +6,12 @@ import { Card, Problem } from "./kit/parts.tsx";
 
 interface LoginProps {
   readonly rejectedUser: string | undefined;
+  /** Whether the rejected credentials were valid at first. */
+  readonly wasAccepted: boolean;
   readonly onLogIn: (credentials: Credentials) => void;
 }
 
-export function Login({ rejectedUser, onLogIn }: LoginProps) {
+export function Login({ rejectedUser, wasAccepted, onLogIn }: LoginProps) {
   const [user, setUser] = useState(rejectedUser ?? "");
   const [password, setPassword] = useState("");
 
@@ -19,6 +21,10 @@ export function Login({ rejectedUser, onLogIn }: LoginProps) {
     const field = rejectedUser === undefined ? userField : passwordField;
     field.current?.focus();
   }, []);
+
+  const rejection = wasAccepted
+    ? "You were logged out, because the password was changed or the user was deleted."
+    : "Incorrect user name or password.";
 
   return (
     <Card title="Log in" class="login">
@@ -40,7 +46,7 @@ export function Login({ rejectedUser, onLogIn }: LoginProps) {
           onInput={setPassword}
           autocomplete="current-password"
         />
-        <Problem text={rejectedUser && "Incorrect user name or password."} />
+        <Problem text={rejectedUser && rejection} />
         {!isSecureContext && <p class="note">Without TLS, the password is sent unencrypted.</p>}
         <button type="submit" class="primary">
           Log in

@@ -2,7 +2,7 @@
 import { runbookText } from "../protocol/agreementText.ts";
 import { conflictRemedy } from "../protocol/historyConflict.ts";
 import type { SceneMember } from "../protocol/inspect/scene.ts";
-import { explainWriteObstacles } from "./drawing/quorum.ts";
+import { describeAbsentMembers, explainWriteObstacles } from "./drawing/quorum.ts";
 import { findSceneLeader, leaderTermOf } from "./drawing/story.ts";
 import { Problem } from "./kit/parts.tsx";
 import type { Session } from "./live/session.ts";
@@ -32,11 +32,12 @@ function listProblems(session: Session): readonly string[] {
     name === "CORRUPT"
       ? describeCorruption(session.corruptMembers.value, members)
       : `The cluster has raised an alarm: ${name}`;
+  const obstacles = scene ? [...describeAbsentMembers(scene), ...explainWriteObstacles(scene)] : [];
 
   const texts = [
     conflict && `${conflict} ${conflictRemedy}.`,
     differences && `${differences} See ${runbookText}.`,
-    scene ? explainWriteObstacles(scene).join(" ") : "",
+    obstacles.join(" "),
     describeDiskShortage(members),
     ...alarms.map(describeAlarm),
   ];

@@ -72,6 +72,35 @@ test("the dashboard shows the data as it is", { skip }, async (t) => {
     await tab.waitForText("23 waiting", "queue");
     await tab.button("Show 4 more").click();
     await tab.card("queue").getByRole("link").nth(23).waitFor();
+
+    await page.keyboard.press("Tab");
+    const firstAdded = await tab.card("queue").getByRole("link").nth(20).innerText();
+    assert.equal(await tab.focusedName(), firstAdded);
+  });
+
+  await t.test("a search that fails does not say that it is loading", async () => {
+    await tab.visit("Keys");
+    await tab.field("Search").fill("x".repeat(251));
+    await tab.waitForText("text must have at most 250 bytes");
+    assert.doesNotMatch(await tab.card("Keys").innerText(), /Loading/);
+  });
+
+  await t.test("a conflict and the history show a change of only the lease", async () => {
+    const change = "The lease changed from none to 00000000000000cd.";
+    const { id } = await client.lease({ ttl: 600, id: 0xcdn });
+    await client.put("attached", "same");
+    await page.goto(`${url}/keys/attached`);
+    await tab.button("Edit").click();
+    await tab.field("New value").fill("edited");
+
+    await client.put("attached", "same", { lease: id });
+    await tab.button("Save").click();
+    await tab.waitForText("The value is unchanged.", "Conflicting change");
+    await page.locator("form").getByText(change).waitFor();
+    await page.getByText(change).nth(1).waitFor();
+
+    await tab.button("Overwrite").click();
+    await tab.button("Edit").waitFor();
   });
 
   await t.test("a key links to its lease, which can list and counts all of its keys", async () => {

@@ -145,7 +145,12 @@ describe("the dashboard shows a live cluster", { skip }, () => {
     cluster.faults.heal();
     await tab.page.getByRole("alert").waitFor({ state: "detached" });
 
-    await Promise.all([leader.kill(), other.kill()]);
+    await other.kill();
+    await tab.visit("Keys");
+    await tab.waitForText(new RegExp(`^${other.name} is down\\.$`));
+    await tab.page.locator("header .status.warn").waitFor();
+
+    await leader.kill();
     await tab.waitForText(`${survivor.name} has no quorum and cannot write.`);
   });
 
@@ -252,6 +257,7 @@ describe("the dashboard shows a live cluster", { skip }, () => {
         await seat(name).click();
         await tab.button("Kill").click();
         await seat(`${name} down`).waitFor();
+        await tab.page.getByRole("alert").getByText(`${name} is down.`).waitFor();
         await seat(`(?!${name})m\\d leader`).waitFor();
         await tab.waitForText(new RegExp(`(?!${name})m\\d is leader in term`), "Events");
         await cluster.client().put("after/election", "1", { retryForMs: 30_000, repeatable: true });
@@ -298,6 +304,7 @@ describe("the dashboard shows a live cluster", { skip }, () => {
       await cluster.client().put("healed", "1", { retryForMs: 30_000, repeatable: true });
       await tab.button("Add member").click();
       await seat("m4 follower").click();
+      await tab.waitForText("m4 was added", "Events");
       await tab.repeatInputOn(tab.button("Remove"));
       assert.equal(cluster.members.length, 4);
 

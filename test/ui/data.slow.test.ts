@@ -186,7 +186,7 @@ test("the dashboard browses and edits a cluster's data", { skip }, async (t) => 
     await tab.field("Skip keys with a lease").check();
     await tab.button("Import 1 key").click();
     await tab.confirm();
-    await tab.waitForText("1 written, 0 skipped.");
+    await tab.waitForText("1 written, 1 skipped (1 with a lease).");
     assert.equal(await client.get("l"), undefined);
   });
 
@@ -337,6 +337,12 @@ test("under NOSPACE, the dashboard names the largest prefix and the remedy", {
 
   await using tab = await Tab.open(browser, `http://${cluster.endpoints[0]}/ui/`);
   await tab.waitForText(/The largest prefix is state\/, .* Compaction will help/);
+  await tab.waitForText(/is state\/, with [1-9]\S* \w+ live .*Counted \d+ seconds? ago/s);
+
+  await cluster.client().delete("state/a");
+  await tab.button("Count again").click();
+  await tab.waitForText(/is state\/, with 0 B live/);
+
   await tab.page.getByRole("link", { name: "Show usage" }).click();
-  await tab.waitForText("state/a", "Largest keys");
+  await tab.waitForText("state/a", "Most rewritten keys");
 });

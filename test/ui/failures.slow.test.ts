@@ -10,6 +10,7 @@ import {
   encodeAlarmRequest,
 } from "../../src/protocol/proto/maintenanceCodec.ts";
 import { Writer } from "../../src/protocol/proto/writer.ts";
+import { ownCtl } from "../cli/testEnvironment.ts";
 import { retryTransient } from "../support/turns.ts";
 import { launch, skip, Tab } from "./browser.ts";
 
@@ -73,7 +74,7 @@ describe("the dashboard reports failures", { skip, concurrency: 2 }, () => {
     await tab.button("Remove").click();
     await hangDisks(cluster, "m1", "m2");
     await tab.confirm();
-    await tab.waitForText(`Remove (m2): ${warning}`);
+    await tab.waitForText(`Remove (m2): ${warning}: no quorum of the members has confirmed`);
     cluster.faults.heal();
     await tab.waitForText("m2 was removed", "Events");
   });
@@ -104,6 +105,11 @@ describe("the dashboard reports failures", { skip, concurrency: 2 }, () => {
     await using tab = await open(cluster, "cluster");
 
     await tab.button(new RegExp(`^${id} `)).click();
+    await tab.waitForText(`${id} is not started yet.`);
+    await tab.waitForText("It does not run in this process.");
+    const faults = tab.page.getByRole("group", { name: `Faults for ${id}` }).getByRole("button");
+    assert.deepEqual(await faults.allTextContents(), ["Add member", "Heal all", "Remove"]);
+
     await tab.button("Remove").click();
     await tab.confirm();
     await tab.waitForText(`${id} was removed`, "Events");
@@ -118,18 +124,71 @@ describe("the dashboard reports failures", { skip, concurrency: 2 }, () => {
     await tab.page.locator("header .status.good").waitFor();
   });
 
-  test("with authentication and no quorum, a reload explains the way out", async () => {
+  test("without a quorum, Add says that nothing was changed, and a login explains the way out", async () => {
     await using cluster = await Cluster.start({ members: 2, ui: "write" });
     await cluster.asOwner((channel) => enableTestUsers(channel, { root: { password: "r" } }));
-    await cluster.member("m2").kill();
-
     await using tab = await open(cluster, "cluster");
+    await tab.logIn("root", "r");
+    await tab.waitForText("2 of 2 up");
+
+    await cluster.member("m2").kill();
+    await tab.button("Add member").click();
+    await tab.waitForText("Add member: nothing was changed, because no quorum of the members");
+
+    await tab.page.reload();
     await tab.logIn("root", "r");
     const explanation = tab.card("Waiting for a quorum");
     await explanation.getByText(/Heal all.* restart quorlet dev/).waitFor();
 
     await cluster.member("m2").restart();
     await tab.button("Log out root").waitFor();
+  });
+
+  test("a new password asks for a login, although the page's member is cut off", async () => {
+    await using cluster = await Cluster.start({ ui: "read" });
+    const users = { root: { password: "r" }, ann: { password: "old" } };
+    await cluster.asOwner((channel) => enableTestUsers(channel, users));
+    const leader = await cluster.leader();
+    const home = cluster.members.find(({ name }) => name !== leader.name) ?? assert.fail();
+    await using tab = await Tab.open(browser, `http://${home.endpoint}/ui/`);
+    await tab.logIn("ann", "old");
+    await tab.waitForText("3 of 3 up");
+
+    for (const { name } of cluster.members) {
+      if (name !== home.name) cluster.faults.partition(home.name, name);
+    }
+    await tab.waitForText(`${home.name} is cut off from the majority.`);
+    const args = ["user", "passwd", "ann", "--interactive=false", "--user=root:r"];
+    args.push(`--endpoints=${leader.endpoint}`);
+    const { code, stderr } = await ownCtl({ args, input: "new\n" });
+    assert.equal(code, 0, stderr);
+
+    await tab.waitForText("You were logged out, because the password was changed", "Log in");
+    await tab.logIn("ann", "old");
+    await tab.waitForText("Incorrect user name or password.", "Log in");
+    await tab.logIn("ann", "new");
+    await tab.waitForText(`${leader.name} is leader in term`);
+  });
+
+  test("the renewal of the page's token does not show as a write", async () => {
+    await using cluster = await Cluster.start({
+      members: 1,
+      ui: "read",
+      auth: { tokenTtlSec: 10 },
+    });
+    await cluster.asOwner((channel) => enableTestUsers(channel, { root: { password: "r" } }));
+    await using tab = await open(cluster, "cluster");
+    await tab.logIn("root", "r");
+
+    const readIndex = async () =>
+      Number(await tab.card("Logs").getByRole("cell").last().textContent());
+    const firstIndex = await readIndex();
+    await retryTransient(
+      async () => assert.ok((await readIndex()) > firstIndex + 3),
+      "the token is renewed several times",
+    );
+    const plots = await tab.card("Recent activity").innerText();
+    assert.match(plots, /Writes\s+0 per second\s+Batch size\s+– writes\s+Write latency\s+– ms/);
   });
 
   test("the banner of an alarm names its effect, its members and its remedies", async () => {

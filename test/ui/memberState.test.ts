@@ -287,7 +287,7 @@ test("a recovery is an event even if the member's last state is lost, but a firs
 
   assert.deepEqual(texts(sceneOf(0, m1, down), sceneOf(1, m1, m2)), ["m2 recovered"]);
   assert.deepEqual(texts(sceneOf(0, m1), sceneOf(1, m1, down), sceneOf(2, m1, m2)), [
-    "A member was added",
+    "m2 was added",
   ]);
 });
 

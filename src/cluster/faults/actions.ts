@@ -2,6 +2,7 @@
 
 import { parseHexId } from "../../base/brand.ts";
 import { errorMessage } from "../../base/builtins.ts";
+import { errUnhealthy } from "../../base/errors.ts";
 import { shellWord } from "../../base/text/shellWord.ts";
 import { CallError } from "../../client/callError.ts";
 import type { ActionKind, ActionParameters, DashboardAction } from "../../protocol/faultActions.ts";
@@ -125,8 +126,19 @@ export async function runDashboardAction(
     return { kind: "done", faults: cluster.faults.inForce() };
   } catch (error) {
     const maybeApplied = error instanceof CallError && error.maybeApplied;
-    return { kind: maybeApplied ? "unknown" : "refused", reason: errorMessage(error) };
+    return { kind: maybeApplied ? "unknown" : "refused", reason: explainFailure(error) };
   }
+}
+
+/** Only changes of the membership call the cluster, and so can time out. */
+function explainFailure(error: unknown): string {
+  const message = errorMessage(error);
+  if (!(error instanceof CallError) || message === errUnhealthy.message) return message;
+  if (error.reason !== "deadline" && error.reason !== "unavailable") return message;
+
+  return error.maybeApplied
+    ? "no quorum of the members has confirmed the change in time"
+    : "nothing was changed, because no quorum of the members responds";
 }
 
 function requireAnotherMember({ members }: ActionTarget, killed: string): void {

@@ -108,7 +108,7 @@ export interface Sum {
 }
 
 export interface Work {
-  /** Commands that were applied and not rejected. */
+  /** The clients' writes of keys and leases that were applied and not rejected. */
   readonly writes: number;
   readonly batchCommands: Sum;
   /** The time from closing a batch to responding to its callers. */

@@ -21,6 +21,8 @@ export interface SceneMember {
   readonly name: string;
   /** Whether the member list says so. This is known even without a report of the member. */
   readonly isLearner?: boolean | undefined;
+  /** Whether it was added, but has never started. Its ID then stands for its name. */
+  readonly isUnstarted?: boolean;
   /** A member is "silent" if neither the dashboard nor a peer reaches it, for an unknown reason. */
   readonly health: "up" | "paused" | "down" | "silent";
   /** The last known Raft state, or undefined if the member has never reported one. */

@@ -8,6 +8,16 @@ import { type Flight, type RaftView, tailEntriesMax } from "../../protocol/inspe
 import type { Message } from "../../raft/message.ts";
 import type { Outcome } from "../../state/apply/outcome.ts";
 
+/** The cluster also writes on its own, for example to renew the token of an open dashboard. */
+const clientWrites: ReadonlySet<Outcome["kind"]> = new Set([
+  "put",
+  "deleteRange",
+  "txn",
+  "increment",
+  "leaseGrant",
+  "leaseRevoke",
+]);
+
 export class Probe implements MemberObserver {
   readonly #self: MemberId;
   readonly #clock: Clock;
@@ -15,6 +25,7 @@ export class Probe implements MemberObserver {
   #writes = 0;
   #batchCommands = { total: 0, count: 0 };
   #latencyMs = { total: 0, count: 0 };
+  #hasLastBatchWrites = false;
   /** One batch is timed at a time. */
   #timedBatch: { readonly sequence: number; readonly sinceMs: number } | undefined;
 
@@ -31,16 +42,20 @@ export class Probe implements MemberObserver {
     }
   }
 
-  onBatch(sequence: number, commands: number): void {
-    this.#batchCommands.total += commands;
-    this.#batchCommands.count++;
+  onBatch(sequence: number): void {
     this.#timedBatch ??= { sequence, sinceMs: this.#clock.nowMs() };
   }
 
   onApplied(outcomes: readonly Outcome[]): void {
+    const earlierWrites = this.#writes;
     for (const { kind } of outcomes) {
-      if (kind !== "rejected") this.#writes++;
+      if (clientWrites.has(kind)) this.#writes++;
     }
+
+    this.#hasLastBatchWrites = this.#writes > earlierWrites;
+    if (!this.#hasLastBatchWrites) return;
+    this.#batchCommands.total += outcomes.length;
+    this.#batchCommands.count++;
   }
 
   onOutcome(sequence: number): void {
@@ -49,7 +64,7 @@ export class Probe implements MemberObserver {
     this.#timedBatch = undefined;
 
     // The outcome of a later batch means that the timed one was lost.
-    if (sequence > timed.sequence) return;
+    if (sequence > timed.sequence || !this.#hasLastBatchWrites) return;
     this.#latencyMs.total += this.#clock.nowMs() - timed.sinceMs;
     this.#latencyMs.count++;
   }

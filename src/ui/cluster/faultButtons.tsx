@@ -35,7 +35,9 @@ export function FaultButtons({
   const [chosenPeer, choosePeer] = useState<Id>();
   const [preset, choosePreset] = useState<(typeof linkPresets)[number]>(linkPresets[0]);
 
-  const peers = scene.members.map(({ id }) => id).filter((id) => id !== member);
+  const targets = scene.members.filter((each) => session.hasThread(each)).map(({ id }) => id);
+  const isTarget = targets.includes(member);
+  const peers = isTarget ? targets.filter((id) => id !== member) : [];
   const peer = peers.find((id) => id === chosenPeer) ?? peers[0];
   const nameOf = (id: Id): string => scene.members.find((each) => each.id === id)?.name ?? id;
 
@@ -68,11 +70,17 @@ export function FaultButtons({
         <small class="muted">Killed members stay down.</small>
       </Group>
       <Group label={`Member ${name}`}>
-        {health === "down"
-          ? button("Restart", { kind: "restart", member })
-          : button("Kill", { kind: "kill", member })}
-        {button("Pause", { kind: "pause", member }, health === "up")}
-        {button("Isolate", { kind: "isolate", member }, peer !== undefined)}
+        {isTarget ? (
+          <>
+            {health === "down"
+              ? button("Restart", { kind: "restart", member })
+              : button("Kill", { kind: "kill", member })}
+            {button("Pause", { kind: "pause", member }, health === "up")}
+            {button("Isolate", { kind: "isolate", member }, peer !== undefined)}
+          </>
+        ) : (
+          <small class="muted">It does not run in this process.</small>
+        )}
         <Button class="danger" onPress={remove}>
           Remove
         </Button>
@@ -103,11 +111,13 @@ export function FaultButtons({
           {button("Slow link", { kind: "slowLink", member, peer, ...preset })}
         </Group>
       )}
-      <Group label="Disk">
-        {button("Slow disk", { kind: "slowDisk", member, latencyMs: 100 })}
-        {button("Hang disk", { kind: "hangDisk", member })}
-        {button("Fill disk", { kind: "fillDisk", member })}
-      </Group>
+      {isTarget && (
+        <Group label="Disk">
+          {button("Slow disk", { kind: "slowDisk", member, latencyMs: 100 })}
+          {button("Hang disk", { kind: "hangDisk", member })}
+          {button("Fill disk", { kind: "fillDisk", member })}
+        </Group>
+      )}
       {!isPast &&
         session.faultDescriptions.map((text) => (
           <small key={text} class="muted">

@@ -27,6 +27,8 @@ interface EventSummary extends Pick<ClusterEvent, "text" | "tone" | "isTimeUpper
   readonly atMs?: number;
   /** The new term, if the event is the result of an election. */
   readonly term?: number;
+  /** The member that was added. Its name, with which the text begins, is known only later. */
+  readonly addedId?: Id;
 }
 
 const healthTexts = {
@@ -46,7 +48,9 @@ const cachedEvents = new WeakMap<Scene, readonly EventSummary[]>();
 export function deriveClusterEvents(scenes: readonly Scene[]): readonly ClusterEvent[] {
   // Only the leader knows when it was elected, and its report may arrive after that of a peer.
   const electedAtMs = new Map<number | undefined, number>();
+  const lastNames = new Map<Id, string>();
   for (const member of scenes.flatMap(({ members }) => members)) {
+    lastNames.set(member.id, member.name);
     if (member.electedAtMs !== undefined) electedAtMs.set(leaderTermOf(member), member.electedAtMs);
   }
 
@@ -63,7 +67,8 @@ export function deriveClusterEvents(scenes: readonly Scene[]): readonly ClusterE
     cachedEvents.set(scene, added);
     trackLastStates(lastStates, scene, before);
 
-    return added.flatMap(({ term, ...one }) => {
+    return added.flatMap(({ term, addedId, ...one }) => {
+      if (addedId !== undefined) one.text = `${lastNames.get(addedId)} ${one.text}`;
       if (term === undefined) {
         if (!one.isTimeUpperBound) latestMs = Math.max(latestMs, one.atMs ?? scene.atMs);
         return { atMs: scene.atMs, ...one, position };
@@ -156,7 +161,7 @@ function memberEvents(
   lastState: LastState | undefined,
 ): EventSummary[] {
   const { name, health, raft } = member;
-  if (before === undefined) return [{ text: "A member was added", tone: "good" }];
+  if (before === undefined) return [{ text: "was added", tone: "good", addedId: member.id }];
 
   const added: EventSummary[] = [];
   const silentSinceMs =

@@ -1,7 +1,7 @@
 // Explains which members cannot write, and why.
 import type { Scene, SceneMember } from "../../protocol/inspect/scene.ts";
 import { listNames } from "../text/memberNames.ts";
-import { describeWriteObstacle, findSceneLeader, isCut } from "./story.ts";
+import { describeMemberStatus, describeWriteObstacle, findSceneLeader, isCut } from "./story.ts";
 
 /** Returns sentences. A missing quorum is reported even if no client tries to write. */
 export function explainWriteObstacles(scene: Scene): readonly string[] {
@@ -23,6 +23,17 @@ export function explainWriteObstacles(scene: Scene): readonly string[] {
     ? `${isOne ? "is" : "are"} cut off from the majority`
     : `${isOne ? "has" : "have"} no quorum and cannot write`;
   return [`${names} ${state}.`, ...sentences];
+}
+
+/** Names the members that are not up, in one sentence for each state. */
+export function describeAbsentMembers({ members }: Scene): readonly string[] {
+  const absent = members.filter(({ health }) => health !== "up");
+  const groups = Map.groupBy(absent, (member) =>
+    member.isUnstarted ? "not started yet" : describeMemberStatus(member),
+  );
+  return [...groups].map(
+    ([state, group]) => `${listNames(group)} ${group.length === 1 ? "is" : "are"} ${state}.`,
+  );
 }
 
 /** A member that reaches a majority still needs its own link to the leader. */

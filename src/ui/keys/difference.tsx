@@ -2,6 +2,8 @@
 
 import { diffLines } from "diff";
 import { useMemo, useState } from "preact/hooks";
+import { emptyBytes, equalBytes } from "../../base/bytes.ts";
+import type { KeyValue } from "../../client/kv/results.ts";
 import { Scroller } from "../kit/parts.tsx";
 import { markWhiteSpace } from "../text/byteText.ts";
 import {
@@ -11,6 +13,7 @@ import {
   shortenExcerpt,
   splitAtDifference,
 } from "../text/excerpt.ts";
+import { describeLeaseChange } from "../text/leaseChange.ts";
 import { detectForms, textIn } from "../text/valueText.ts";
 
 /** Values that take longer to compare are shown as replaced. */
@@ -38,6 +41,28 @@ interface Texts {
   readonly isWhiteSpaceOnly: boolean;
 }
 
+interface KeyDifferenceProps {
+  readonly label: string;
+  /** A side is undefined if the key did not exist. */
+  readonly before: KeyValue | undefined;
+  readonly after: KeyValue | undefined;
+}
+
+/** Compares two revisions of a key, which may differ in their leases alone. */
+export function KeyDifference({ label, before, after }: KeyDifferenceProps) {
+  const leaseChange = describeLeaseChange(before, after);
+  return (
+    <>
+      {leaseChange && <p>{leaseChange}</p>}
+      <Difference
+        label={label}
+        before={before?.value ?? emptyBytes}
+        after={after?.value ?? emptyBytes}
+      />
+    </>
+  );
+}
+
 export function Difference({ label, before, after }: Sides & { readonly label: string }) {
   const texts = useMemo(() => formatSides({ before, after }), [before, after]);
   const parts = useMemo(() => findParts(texts), [texts]);
@@ -47,6 +72,14 @@ export function Difference({ label, before, after }: Sides & { readonly label: s
   );
   const [expanded, setExpanded] = useState<Texts>();
   const isWhole = expanded === texts;
+
+  if (equalBytes(before, after)) {
+    return (
+      <section class="muted" aria-label={label}>
+        {after.length === 0 ? "The value is empty." : "The value is unchanged."}
+      </section>
+    );
+  }
 
   return (
     <>

@@ -16,7 +16,7 @@ import {
   indented,
   isJson,
 } from "../text/valueText.ts";
-import { Difference } from "./difference.tsx";
+import { KeyDifference } from "./difference.tsx";
 import { type Conflict, isOwnChange, putIfUnchanged, type Seen } from "./guardedWrite.ts";
 import { discardEdit, unsavedEdit } from "./unsavedEdit.ts";
 
@@ -124,11 +124,7 @@ export function Editor({ client, seen, onSaved, onClose }: EditorProps) {
       {conflict && !hasTakenEffect && (
         <>
           <Problem text={`Not saved: ${conflict.reason} while you were editing.`} />
-          <Difference
-            label="Conflicting change"
-            before={before}
-            after={conflict.pair?.value ?? emptyBytes}
-          />
+          <KeyDifference label="Conflicting change" before={initial.pair} after={conflict.pair} />
         </>
       )}
       <Problem text={action.problem} />

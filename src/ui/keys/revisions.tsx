@@ -1,7 +1,7 @@
 // Lists the revisions of a key, compares two of them, and restores an earlier value.
 
 import { useLayoutEffect, useRef } from "preact/hooks";
-import { emptyBytes, fromLatin1 } from "../../base/bytes.ts";
+import { fromLatin1 } from "../../base/bytes.ts";
 import type { KeyValue } from "../../client/kv/results.ts";
 import type { KeyRevision, ResponseOf } from "../../protocol/inspect/protocol.ts";
 import { Button, Select } from "../kit/inputs.tsx";
@@ -10,7 +10,7 @@ import { useKeptState } from "../kit/route.ts";
 import { refreshMs, useLoaded } from "../kit/tasks.ts";
 import type { Session } from "../live/session.ts";
 import { numberText } from "../text/numbers.ts";
-import { Difference } from "./difference.tsx";
+import { KeyDifference } from "./difference.tsx";
 import { RevisionList } from "./revisionList.tsx";
 
 /** Stands for a comparison with an empty value. */
@@ -147,13 +147,7 @@ function Comparison({ session, name, current, onRestore, chosen, items }: Compar
         )}
       </div>
       <Problem text={problem} />
-      {sides && (
-        <Difference
-          label="Difference"
-          before={sides.before?.value ?? emptyBytes}
-          after={sides.after?.value ?? emptyBytes}
-        />
-      )}
+      {sides && <KeyDifference label="Difference" before={sides.before} after={sides.after} />}
     </div>
   );
 }

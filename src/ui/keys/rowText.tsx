@@ -13,17 +13,21 @@ const partCharsMax = 200;
 
 interface RowTextProps {
   readonly row: Row;
+  /** Whether the last attempt to load rows has failed. */
+  readonly hasFailed: boolean;
   readonly above: Row | undefined;
   readonly below: Row | undefined;
 }
 
-export function RowText({ row, above, below }: RowTextProps) {
+export function RowText({ row, hasFailed, above, below }: RowTextProps) {
   const { entry, prefix } = row;
   const name = nameOf(row);
   const neighbours = [above, below].map((other) => (other?.prefix === prefix ? nameOf(other) : ""));
   const parts = useMemo(() => splitName(name, neighbours), [name, ...neighbours]);
 
-  if (entry === undefined) return <span class="muted">Loading…</span>;
+  if (entry === undefined) {
+    return <span class="muted">{hasFailed ? "Not loaded" : "Loading…"}</span>;
+  }
   return (
     <>
       <code title={shownKey(entry.key)}>

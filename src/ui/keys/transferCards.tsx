@@ -83,10 +83,11 @@ export function ImportCard({ session: { client } }: { readonly session: Session 
     const text = `Import ${counted(total, "key")}? Existing keys with the same names lose their values and their leases.`;
     if (overwrites && !(await ask({ text, verb: "overwrite" }))) return;
 
-    report(describeProgress({ written: 0, kept: 0 }, total));
+    const plan = { total, leased: parsed.count - total };
+    report(describeProgress({ written: 0, kept: 0 }, plan));
     if (parsed.largest !== undefined) await checkAccepted(client, parsed.largest, { overwrites });
     for await (const counts of importPairs(client, parsed.pairs, { overwrites })) {
-      report(describeProgress(counts, total));
+      report(describeProgress(counts, plan));
     }
   }
 
@@ -113,8 +114,17 @@ export function ImportCard({ session: { client } }: { readonly session: Session 
   );
 }
 
-function describeProgress({ written, kept }: ImportCounts, total: number): string {
-  const done = `${numberText(written)} written, ${numberText(kept)} skipped`;
+interface ImportPlan {
+  /** The keys that are sent to the cluster. */
+  readonly total: number;
+  /** The keys that are skipped because of their leases. */
+  readonly leased: number;
+}
+
+function describeProgress({ written, kept }: ImportCounts, { total, leased }: ImportPlan): string {
+  let done = `${numberText(written)} written, ${numberText(kept + leased)} skipped`;
+  if (leased > 0) done += ` (${numberText(leased)} with a lease)`;
+
   const remaining = total - written - kept;
   return remaining > 0 ? `${done}, ${numberText(remaining)} remaining.` : `${done}.`;
 }

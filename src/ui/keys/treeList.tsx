@@ -129,7 +129,7 @@ export function TreeList({ session, query, chosenKey, emptyText }: TreeProps) {
         aria-label="Keys"
         aria-activedescendant={`row-${cursor}`}
         tabIndex={0}
-        hidden={rows.length === 0}
+        hidden={problem ? rows.every(({ entry }) => entry === undefined) : rows.length === 0}
         onScroll={(event) => setScrollPx(event.currentTarget.scrollTop)}
         onKeyDown={onKeyDown}
       >
@@ -148,7 +148,12 @@ export function TreeList({ session, query, chosenKey, emptyText }: TreeProps) {
               aria-selected={row === rows[chosenRow]}
               onClick={() => choose(row)}
             >
-              <RowText row={row} above={rows[first + i - 1]} below={rows[first + i + 1]} />
+              <RowText
+                row={row}
+                hasFailed={problem !== undefined}
+                above={rows[first + i - 1]}
+                below={rows[first + i + 1]}
+              />
             </div>
           ))}
         </div>

@@ -1,4 +1,5 @@
 // Keeps the keyboard focus near its place when the element that has it is removed.
+import { useLayoutEffect, useRef } from "preact/hooks";
 
 /** The focus moves to the nearest card that remains, or else to the view. */
 export function keepFocus(): void {
@@ -22,4 +23,34 @@ export function keepFocus(): void {
     container?.focus({ preventScroll: true });
   });
   observer.observe(document.body, { childList: true, subtree: true });
+}
+
+interface Extension {
+  readonly control: Element;
+  readonly lastItem: Element | null;
+}
+
+/**
+ * Moves the focus to the first added item when a list grows at the user's request.
+ * @returns a function to call at that request, with the control that follows the list's items.
+ */
+export function useFocusOnAdded(itemCount: number): (control: Element | null) => void {
+  const request = useRef<Extension | undefined>(undefined);
+
+  useLayoutEffect(() => {
+    const { control, lastItem } = request.current ?? {};
+    request.current = undefined;
+    // The user may have moved on while the items were loaded.
+    const focused = document.activeElement;
+    if (focused !== document.body && !control?.contains(focused)) return;
+
+    const added = lastItem?.nextElementSibling;
+    if (!(added instanceof HTMLElement)) return;
+    added.tabIndex = -1;
+    added.focus();
+  }, [itemCount]);
+
+  return (control) => {
+    if (control) request.current = { control, lastItem: control.previousElementSibling };
+  };
 }

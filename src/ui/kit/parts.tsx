@@ -1,10 +1,11 @@
 // The components that all views share.
 
 import type { ComponentChildren } from "preact";
-import { useState } from "preact/hooks";
+import { useRef, useState } from "preact/hooks";
 import { leaseIdText } from "../../base/text/leaseIdText.ts";
 import { shownKey, wholeKey } from "../text/byteText.ts";
 import { numberText } from "../text/numbers.ts";
+import { useFocusOnAdded } from "./focus.ts";
 import { formatHref } from "./route.ts";
 
 export interface Parent {
@@ -46,14 +47,22 @@ interface ShowMoreProps {
 
 /** The last item of a list that does not show all of its items. */
 export function ShowMore({ shown, total, onShow }: ShowMoreProps) {
+  const item = useRef<HTMLLIElement>(null);
+  const onPress = useFocusOnAdded(shown);
   const omitted = total - shown;
   if (omitted <= 0) return null;
 
   const added = Math.max(shown, addedItemsMin);
   const share = added < omitted ? `${numberText(added)} of ` : "";
+
+  function show(): void {
+    onPress(item.current);
+    onShow(shown + added);
+  }
+
   return (
-    <li>
-      <button type="button" class="link" onClick={() => onShow(shown + added)}>
+    <li ref={item}>
+      <button type="button" class="link" onClick={show}>
         {`Show ${share}${numberText(omitted)} more`}
       </button>
     </li>

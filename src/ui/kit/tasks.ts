@@ -2,7 +2,7 @@
 import { type Signal, signal, useSignal } from "@preact/signals";
 import { useEffect, useLayoutEffect, useMemo, useState } from "preact/hooks";
 import { errorMessage, isError } from "../../base/builtins.ts";
-import { CallError } from "../../client/callError.ts";
+import { CallError, deadlineExceeded } from "../../client/callError.ts";
 import { pause } from "../../client/connection/retry.ts";
 
 export const refreshMs = 1_000;
@@ -167,7 +167,9 @@ function describeFailedAction(error: unknown): string {
   return mayTakeEffect(error) ? `The action may still take effect: ${reason}` : reason;
 }
 
-/** The reason for a cancelled watch starts with its status, as Go's gRPC formats it. */
+/** Replaces the wording of Go: the status before a cancelled watch's reason, and that of a timeout. */
 function describeError(error: unknown): string {
-  return errorMessage(error).replace(/^rpc error: code = \w+ desc = /, "");
+  return errorMessage(error)
+    .replace(/^rpc error: code = \w+ desc = /, "")
+    .replace(deadlineExceeded().message, "the cluster did not respond in time");
 }

@@ -21,8 +21,11 @@ export class Links implements Channel {
   readonly #open: (pageUrl: string) => MemberLink;
 
   constructor(credentials: Credentials | undefined, events: LinkEvents) {
-    const issuer = (): MemberLink | undefined =>
-      this.best().isResponsive ? this.best() : undefined;
+    // A member without a leader could neither issue a token nor reject the password.
+    const issuer = (): MemberLink | undefined => {
+      const best = this.best();
+      return best.isResponsive && best.sample?.leader !== "0" ? best : undefined;
+    };
     this.#open = (pageUrl) => new MemberLink(pageUrl, { credentials, issuer }, events);
     this.home = this.#open(location.href);
   }

@@ -93,9 +93,14 @@ export class Session {
   /** The sample from which `#directory` and the alarms were taken. */
   #listing: ActivitySample | undefined;
   #hasSample = false;
+  /** The links whose last attempt has failed because of the credentials of `quorlet ui`. */
+  readonly #rejectedLinks = new Set<MemberLink>();
+  /** The members that an earlier session knew, until this one has its own list. */
+  #formerDirectory: readonly MemberDirectoryEntry[] = [];
   #activeFaults: ActiveFaults = { down: [], paused: [], cuts: [] };
 
-  constructor(credentials: Credentials | undefined) {
+  /** @param former the session whose login this one repeats. */
+  constructor(credentials: Credentials | undefined, former?: Session) {
     const loginErrors = [errUserEmpty, errAuthFailed];
     // These two mean that the name in the client certificate is not a user.
     if (!credentials) loginErrors.push(errInvalidAuthToken, errPermissionDenied);
@@ -105,12 +110,13 @@ export class Session {
       trusts: (ids) => this.#trusts(ids),
       onHello: (hello) => this.#onHello(hello),
       onSample: (sample, link) => {
-        if (link === this.links.home) this.#onHomeSample();
+        this.#onAccepted(link);
         // Two addresses may lead to one member, whose work must count once.
         if (this.links.of(link.id ?? "") === link) this.#onSample(sample);
       },
       onError: (error, link) => this.#onError(errorMessage(error), link),
     });
+    if (credentials && former) this.#continueFrom(former);
     this.client = new Client(this.links);
     this.sampleLoad = new SampleLoad(this.client, this.history);
 
@@ -134,6 +140,16 @@ export class Session {
 
   get directory(): readonly MemberDirectoryEntry[] {
     return this.#directory;
+  }
+
+  /** Whether the cluster has ever accepted this session's user. */
+  get wasOpen(): boolean {
+    return this.#hasSample;
+  }
+
+  /** Whether the process that injects faults runs this member, unlike one of `member add`. */
+  hasThread({ id, isUnstarted }: SceneMember): boolean {
+    return this.#activeFaults.members?.some((member) => member.id === id) ?? !isUnstarted;
   }
 
   request<Name extends CallName>(name: Name, request: RequestOf<Name>): Promise<ResponseOf<Name>> {
@@ -162,6 +178,15 @@ export class Session {
     this.client.close();
   }
 
+  /** The member that served the page may be cut off, so the login must reach the others too. */
+  #continueFrom(former: Session): void {
+    if (former.#trusted === undefined) return;
+
+    this.#trusted = former.#trusted;
+    this.#formerDirectory = former.wasOpen ? former.#directory : former.#formerDirectory;
+    this.links.follow(this.#formerDirectory, false);
+  }
+
   /** Two clusters with the same flags have the same cluster ID, so the history counts too. */
   #trusts(ids: ClusterIds): boolean {
     const trusted = this.#trusted ?? ids;
@@ -185,8 +210,11 @@ export class Session {
     if (this.links.newestSample() === undefined) this.reloadReason.value = "otherCluster";
   }
 
-  #onHomeSample(): void {
-    this.connectionError.value = "";
+  #onAccepted(link: MemberLink): void {
+    this.#rejectedLinks.delete(link);
+    if (this.#rejectedLinks.size > 0) return;
+
+    if (link === this.links.home) this.connectionError.value = "";
     if (this.phase.value === "rejected") this.phase.value = "connecting";
   }
 
@@ -206,17 +234,26 @@ export class Session {
   }
 
   #onError(message: string, link: MemberLink): void {
-    if (link === this.links.home) this.connectionError.value = message;
+    const isHome = link === this.links.home;
+    if (isHome) this.connectionError.value = message;
 
+    this.#rejectedLinks.delete(link);
     if (!this.#loginErrors.some((error) => message.includes(error.message))) return;
+
+    // A quorum has checked the password, whereas a member that is cut off accepts an old token.
+    const isWrongPassword = message.includes(errAuthFailed.message);
 
     // A member responds to Hello without a login, whereas `quorlet ui` logs in first.
     if (this.#isProxy || this.hello.value === undefined) {
-      if (link === this.links.home) this.phase.value = "rejected";
+      if (!isHome && !isWrongPassword) return;
+
+      this.#rejectedLinks.add(link);
+      this.connectionError.value = message;
+      this.phase.value = "rejected";
       return;
     }
     // A client certificate identifies its user only to the member that served the page.
-    if (link !== this.links.home && this.links.home.isResponsive) return;
+    if (!isHome && !isWrongPassword && this.links.home.isResponsive) return;
 
     this.phase.value = "needsLogin";
     this.sampleLoad.stop("The sample load stopped because the cluster requires a login.");
@@ -261,6 +298,7 @@ export class Session {
       id,
       isLearner,
       name: name || id,
+      isUnstarted: name === "",
       ...this.#deriveState(id),
     }));
     this.slowedClients.value = members.flatMap(({ id, name }) =>

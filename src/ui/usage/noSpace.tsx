@@ -11,9 +11,11 @@ import {
 import { Problem } from "../kit/parts.tsx";
 import { formatHref } from "../kit/route.ts";
 import { useLoaded } from "../kit/tasks.ts";
+import { nowMs } from "../live/history.ts";
 import type { Session } from "../live/session.ts";
 import { describeRaisers } from "../text/alarmText.ts";
 import { shownKey } from "../text/byteText.ts";
+import { counted } from "../text/numbers.ts";
 
 /** Each count reads the whole store. */
 const recountMs = 60_000;
@@ -52,18 +54,29 @@ export function NoSpaceAdvice({ session }: { readonly session: Session }) {
   );
   const isFull = fullest !== undefined;
 
-  const { value: report } = useLoaded(
-    async (signal) => (isFull ? requestUsage(session.links, adviceRequest, { signal }) : undefined),
-    [session, isFull],
-    recountMs,
-  );
-  if (report === undefined || fullest === undefined) return null;
+  async function count(signal: AbortSignal) {
+    if (!isFull) return undefined;
+    const atMs = nowMs();
+    const report = await requestUsage(session.links, adviceRequest, { signal });
+    return report && { report, atMs };
+  }
 
+  const { value, problem, reload } = useLoaded(count, [session, isFull], recountMs);
+  if (value === undefined || fullest === undefined) return null;
+
+  // Each scene renders this again.
+  const { report, atMs } = value;
+  const ageSec = Math.floor((nowMs() - atMs) / 1000);
   const { text, step, largest } = spaceAdvice(report, fullest, { size: sizeText, name: shownKey });
   return (
     <p class="note">
       {text} {fullest.isOnDisk ? "" : nextSteps[step]}{" "}
       <a href={formatHref("usage", largest?.isPrefix ? largest.name : "")}>Show usage</a>
+      <br />
+      Counted {counted(ageSec, "second")} ago. {problem && `A later count failed: ${problem}. `}
+      <button type="button" class="link" onClick={reload}>
+        Count again
+      </button>
     </p>
   );
 }
