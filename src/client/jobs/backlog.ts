@@ -1,152 +1,146 @@
 // Finds the first jobs of a queue that no worker has claimed, and waits for more.
 
-import { equalBytes } from "../../base/bytes.ts";
 import type { KeyStore } from "../concurrency/keyStore.ts";
 import { untilEvent } from "../concurrency/queue.ts";
-import { retryTransient } from "../connection/retry.ts";
-import { keyAfter } from "../kv/requests.ts";
 import type { KeyValue, RangeResult } from "../kv/results.ts";
-import { compare, op } from "../kv/txn.ts";
+import { op } from "../kv/txn.ts";
+import { realTime, timer } from "../platform.ts";
+import type { Watch } from "../watch/watch.ts";
 import type { WatchEvent } from "../watch/watchEvent.ts";
-import { attemptCommit } from "./attempt.ts";
-import { finishedClaim, formatNumber, type Layout, parseNumbers, toBucket } from "./layout.ts";
+import { type Layout, type Place, parseBucket } from "./layout.ts";
+import { commitOnce } from "./requests.ts";
 
-/** Each bucket takes two of a transaction's 128 operations. */
-const pageBucketsMax = 16;
+/** The wall clock may jump during a wait for a delayed job. */
+const waitMsMax = 60_000;
 
-interface Bucket {
-  readonly jobs: readonly KeyValue[];
-  readonly claims: readonly KeyValue[];
-}
-
-/** The result of one read. */
-interface Page {
+export interface Listing {
   readonly revision: number;
-  readonly start: KeyValue | undefined;
-  readonly end: KeyValue | undefined;
-  readonly buckets: ReadonlyMap<number, Bucket>;
-}
-
-interface Listing {
-  /** The paths of the first unclaimed jobs, in their order. */
-  readonly paths: readonly string[];
-  /** If there are no paths, a job can become available only after this revision. */
-  readonly revision: number;
-}
-
-/** @param start the value of the key `start`. */
-const findNextBucket = (start: readonly number[], after: number): number =>
-  start.find((bucket) => bucket > after) ?? after + 1;
-
-function removeBucket(start: readonly number[], empty: number): number[] {
-  const others = start.filter((bucket) => bucket !== empty);
-  const last = start.at(-1) ?? 0;
-  if (empty < last) return others;
-
-  for (let bucket = last + 1; bucket < empty; bucket++) others.push(bucket);
-  return [...others, empty + 1];
+  /** The first unclaimed jobs in their order: either new ones, or delayed ones that are due. */
+  readonly places: readonly Place[];
+  /** About the number of all unclaimed jobs that are due. */
+  readonly waitingCount: number;
+  /** The IDs of the listed jobs that are claimed. Without `places`, all jobs are listed. */
+  readonly heldIds: ReadonlySet<string>;
+  readonly nextDueMs: number;
 }
 
 export class Backlog {
   readonly #client: KeyStore;
   readonly #layout: Layout;
-  /** The last known value of `start`. It only decides which buckets are read first. */
-  #start: readonly number[] = [0];
+  /** The number of keys that a read needs besides the wanted ones. */
+  #extraKeys = 0;
 
   constructor(client: KeyStore, layout: Layout) {
     this.#client = client;
     this.#layout = layout;
   }
 
-  /** Usually takes one request. It returns no paths only if no job was available. */
-  async list(signal: AbortSignal): Promise<Listing> {
-    const first = await this.#read(this.#start, -1, signal);
-    const start = parseNumbers(first.start);
-    const [position] = parseNumbers(first.end);
-    const endBucket = toBucket(position);
-
-    const paths: string[] = [];
-    let remaining: readonly number[] = start;
-    let page = first;
-    for (let bucket = start[0]; bucket <= endBucket; bucket = findNextBucket(start, bucket)) {
-      if (!page.buckets.has(bucket)) {
-        if (paths.length > 0) break;
-        page = await this.#read(start, bucket - 1, signal);
-      }
-
-      const contents = page.buckets.get(bucket) as Bucket;
-      for (const path of this.#listUnclaimed(contents)) paths.push(path);
-      const isFinished = contents.jobs.length === 0 && bucket < endBucket;
-      if (isFinished) remaining = removeBucket(remaining, bucket);
+  /** Usually takes one request. It returns no places only if no job was available. */
+  async list(wanted: number, signal: AbortSignal): Promise<Listing> {
+    for (;;) {
+      const listing = await this.#read(wanted, signal);
+      if (listing !== undefined) return listing;
     }
-
-    this.#start = remaining;
-    if (remaining !== start) void this.#saveStart(remaining, first);
-    return { paths, revision: first.revision };
   }
 
-  /** Waits until a job may have been pushed or returned after `revision`. */
-  waitForJob(revision: number, signal: AbortSignal): Promise<void> {
-    const { end } = this.#layout;
-    const mayOfferJob = ({ kind, pair, previous }: WatchEvent): boolean => {
-      if (equalBytes(pair.key, end)) return true;
-      return kind === "delete" && previous?.text() !== finishedClaim;
+  /** Waits until a job may have become available since an empty listing. */
+  waitForJob({ revision, heldIds, nextDueMs }: Listing, signal: AbortSignal): Promise<void> {
+    const layout = this.#layout;
+    const unfinished = new Set(heldIds);
+
+    const mayOfferJob = ({ kind, pair: { key } }: WatchEvent): boolean => {
+      const folder = layout.folderOf(key);
+      if (folder === "claims") return kind === "delete" && unfinished.has(layout.idOf(folder, key));
+      if (folder !== "jobs" && folder !== "not-before") return false;
+
+      if (kind === "put") return folder === "jobs" || (layout.parseDueMs(key) ?? 0) < nextDueMs;
+      unfinished.delete(layout.idOf(folder, key));
+      return false;
     };
 
-    // This range omits the values of the jobs.
-    const range = { from: this.#layout.key("claims", ""), to: keyAfter(end) };
-    const options = { from: revision + 1, previous: true, signal };
-    return untilEvent(this.#client.watch(range, options), mayOfferJob);
+    const range = { from: layout.key("claims"), to: layout.all("not-before").to };
+    const watch = this.#client.watch(range, { from: revision + 1, signal });
+    const waitMs = Math.min(nextDueMs - realTime.wallMs(), waitMsMax);
+    return untilEventOrTime(watch, mayOfferJob, waitMs);
   }
 
-  /** The jobs of one transaction have the same revision, and remain in the order of their keys. */
-  #listUnclaimed({ jobs, claims }: Bucket): string[] {
-    const claimed = new Set(claims.map(({ key }) => this.#layout.pathOf("claims", key)));
-    return jobs
-      .toSorted((a, b) => a.createRevision - b.createRevision)
-      .map(({ key }) => this.#layout.pathOf("jobs", key))
-      .filter((path) => !claimed.has(path));
-  }
-
-  /** Reads the buckets that follow `after`: those that `start` lists, and a few more. */
-  async #read(start: readonly number[], after: number, signal: AbortSignal): Promise<Page> {
+  /** @returns undefined if more keys must be read. */
+  async #read(wanted: number, signal: AbortSignal): Promise<Listing | undefined> {
     const layout = this.#layout;
-    // The pages grow while the buckets beyond the list have no unclaimed job.
-    const last = start.at(-1) ?? 0;
-    const lastWanted = last + 1 + 2 * Math.max(0, after - last);
-
-    const numbers: number[] = [];
-    let next = findNextBucket(start, after);
-    while (next <= lastWanted && numbers.length < pageBucketsMax) {
-      numbers.push(next);
-      next = findNextBucket(start, next);
-    }
-
-    const gets = numbers.flatMap((bucket) => [
-      op.get(layout.bucket("jobs", bucket), { keysOnly: true }),
-      op.get(layout.bucket("claims", bucket), { keysOnly: true }),
-    ]);
-    const txn = this.#client.txn().then(op.get(layout.start), op.get(layout.end), ...gets);
-    const { header, results } = await retryTransient(() => attemptCommit(txn, signal), signal);
-
-    const pairsAt = (index: number): readonly KeyValue[] => (results[index] as RangeResult).pairs;
-    const buckets = new Map<number, Bucket>();
-    for (const [index, bucket] of numbers.entries()) {
-      buckets.set(bucket, { jobs: pairsAt(2 * index + 2), claims: pairsAt(2 * index + 3) });
-    }
-    return { revision: header.revision, start: pairsAt(0)[0], end: pairsAt(1)[0], buckets };
-  }
-
-  /** Nobody waits for this write. If it fails, the next listing repeats it. */
-  async #saveStart(buckets: readonly number[], { start, end }: Page): Promise<void> {
-    const layout = this.#layout;
-    await this.#client
+    const { due, delayed } = layout.splitByNow();
+    const page = { keysOnly: true, limit: wanted + this.#extraKeys };
+    const txn = this.#client
       .txn()
-      .if(compare(layout.start).modRevision("=", start?.modRevision ?? 0))
-      // The queue may have been deleted and created again.
-      .if(compare(layout.end).createRevision("=", end?.createRevision ?? 0))
-      .then(op.put(layout.start, buckets.map(formatNumber).join()))
-      .commit({ retryForMs: 0 })
-      .catch(() => {});
+      .then(
+        op.get(layout.all("jobs"), page),
+        op.get(due, page),
+        op.get(delayed, { keysOnly: true, limit: 1 }),
+        op.get(layout.all("claims"), { keysOnly: true }),
+      );
+    const { header, results } = await commitOnce(txn, signal);
+    const [jobs, dueJobs, next, claims] = results;
+
+    const claimed = new Set(claims.pairs.map(({ key }) => layout.idOf("claims", key)));
+    const heldIds = new Set<string>();
+    const selectUnclaimed = (
+      folder: "jobs" | "not-before",
+      pairs: readonly KeyValue[],
+    ): Place[] => {
+      // A revert can leave two notes of one job, and a transaction must not claim both.
+      const places = new Map<string, Place>();
+      for (const { key } of pairs) {
+        const id = layout.idOf(folder, key);
+        const isWanted = places.size < wanted && !places.has(id);
+        if (claimed.has(id)) heldIds.add(id);
+        else if (isWanted) places.set(id, layout.placeOf(folder, key));
+      }
+      return [...places.values()];
+    };
+
+    const ordered = this.#sortByPush(jobs);
+    const fresh = selectUnclaimed("jobs", ordered);
+    const repeated = selectUnclaimed("not-before", dueJobs.pairs);
+
+    const isShort = (fresh.length === 0 && jobs.more) || (repeated.length === 0 && dueJobs.more);
+    const hasBuckets = ordered.length < jobs.pairs.length;
+    if (isShort) this.#extraKeys = Math.max(claims.count, 2 * page.limit);
+    else this.#extraKeys = Math.max(claims.count, hasBuckets ? this.#extraKeys : 0);
+    if (isShort) return undefined;
+
+    // Neither kind may starve the other, even if each listing is made by a new object.
+    const prefersFresh = repeated.length === 0 || (fresh.length > 0 && Math.random() < 0.5);
+    const [first] = next.pairs;
+    return {
+      revision: header.revision,
+      places: prefersFresh ? fresh : repeated,
+      waitingCount: jobs.count + dueJobs.count - claims.count,
+      heldIds,
+      nextDueMs: (first && layout.parseDueMs(first.key)) ?? Infinity,
+    };
   }
+
+  /**
+   * The jobs of one transaction have the same revision, and remain in the order of their keys.
+   * Within a bucket of 0.18.0, only the revisions give the order, so a partial one is left out.
+   */
+  #sortByPush({ pairs, more }: RangeResult): KeyValue[] {
+    const findBucket = ({ key }: KeyValue): number | undefined =>
+      parseBucket(this.#layout.idOf("jobs", key));
+
+    const last = pairs.at(-1);
+    const partial = more && last ? findBucket(last) : undefined;
+    const whole =
+      partial === undefined ? pairs : pairs.filter((one) => findBucket(one) !== partial);
+    return whole.toSorted((a, b) => a.createRevision - b.createRevision);
+  }
+}
+
+/** Like `untilEvent`, but it also returns after `waitMs`. */
+export async function untilEventOrTime(
+  watch: Watch,
+  isAwaited: (event: WatchEvent) => boolean,
+  waitMs: number,
+): Promise<void> {
+  const limit = timer(() => watch.close(), Math.max(1, waitMs));
+  await untilEvent(watch, isAwaited).finally(limit.stop);
 }

@@ -5,31 +5,34 @@
 // learns from that version whether an earlier attempt was applied. The key has a lease, which is
 // not renewed. A transaction that arrives after its expiry fails.
 //
-// Producers do not compete for positions: a transaction requires only that `end` is still in the
-// same bucket. A bucket therefore receives fewer than 64 jobs from each concurrent producer.
+// A position (`ids.ts`) follows all completed pushes if it was read during this push, or if no
+// existing job has a later one. A transaction tests the latter. If that fails, its response has such
+// a position, so producers that compete need at most two transactions.
 
 import { errLeaseNotFound } from "../../base/errors.ts";
-import type { Compare } from "../../protocol/proto/kv.ts";
-import { asMaybeApplied, toCallError } from "../callError.ts";
+import { asMaybeApplied, asNotApplied, toCallError } from "../callError.ts";
 import type { KeyStore } from "../concurrency/keyStore.ts";
 import type { Lease } from "../concurrency/lease.ts";
 import { isLeaseGone } from "../concurrency/queue.ts";
 import { retryTransient, within } from "../connection/retry.ts";
-import { compare, op } from "../kv/txn.ts";
+import { compare, op, type Txn } from "../kv/txn.ts";
 import { realTime } from "../platform.ts";
 import { onAbort } from "../signals.ts";
-import { attemptCommit, isInDoubt } from "./attempt.ts";
-import { formatNumber, type Layout, parseNumbers, positionsPerBucket, toBucket } from "./layout.ts";
+import { findNextPosition, formatId, getLastJob, jobsFrom } from "./ids.ts";
+import { formatNumber, type Layout, parseNumber } from "./layout.ts";
+import { commitOnce, isInDoubt } from "./requests.ts";
+import { countReserve, hasReserve, putReserve } from "./reserve.ts";
 
 /** A session is used for half of this time. The rest is left for repetitions. */
 const sessionTtlSec = 120;
-/** With more jobs, a transaction could skip a bucket. */
-const batchJobsMax = positionsPerBucket;
+/** A delayed job takes two of a transaction's 128 operations. */
+const batchJobsMax = 32;
 /** A larger value is sent alone, so that its rejection affects no other push. */
 const batchBytesMax = 64 * 1_024;
 
-interface Push extends PromiseWithResolvers<void> {
+interface Push extends PromiseWithResolvers<string> {
   readonly value: Uint8Array;
+  readonly delayMs: number;
   maybeApplied: boolean;
 }
 
@@ -46,6 +49,9 @@ interface Batch {
   isInDoubt: boolean;
 }
 
+const formatJobId = ({ lease }: Session, position: number, index: number): string =>
+  formatId(position, `${lease.id.toString(16)}-${index.toString(16).padStart(2, "0")}`);
+
 export class Producer {
   readonly #client: KeyStore;
   readonly #layout: Layout;
@@ -57,8 +63,10 @@ export class Producer {
   #session: Session | undefined;
   #batch: Batch | undefined;
   #isRunning = false;
-  /** The last known value of `end`; 0 if that key does not exist. */
+  /** The position of the next batch; 0 until it has been read. Each batch has its own. */
   #position = 0;
+  /** Whether the last read has found no reserve. */
+  #lacksReserve = false;
 
   /** @param onEnd is called when the producer must no longer be used. */
   constructor(client: KeyStore, layout: Layout, onEnd: () => void) {
@@ -67,18 +75,19 @@ export class Producer {
     this.#onEnd = onEnd;
   }
 
-  async push(value: Uint8Array, signal: AbortSignal | undefined): Promise<void> {
-    const push: Push = { value, maybeApplied: false, ...Promise.withResolvers<void>() };
+  /** @returns the ID of the job. */
+  async push(value: Uint8Array, delayMs: number, signal: AbortSignal | undefined): Promise<string> {
+    const push: Push = { value, delayMs, maybeApplied: false, ...Promise.withResolvers<string>() };
     if (!signal?.aborted) this.#pending.add(push);
     if (!this.#isRunning) void this.#run();
 
     try {
-      await within(push.promise, { signal });
+      return await within(push.promise, { signal });
     } catch (error) {
       const wasAborted = this.#pending.delete(push);
       // Without callers, nothing would end the retries.
       if (wasAborted && this.#pending.size === 0) this.#end();
-      throw push.maybeApplied ? asMaybeApplied(error) : error;
+      throw push.maybeApplied ? asMaybeApplied(error) : asNotApplied(error);
     }
   }
 
@@ -90,7 +99,7 @@ export class Producer {
       try {
         await retryTransient(() => this.#attempt(), signal);
       } catch (error) {
-        this.#settle(this.#batch?.pushes ?? [...this.#pending], (push) => push.reject(error));
+        this.#reject(this.#batch?.pushes ?? [...this.#pending], error);
         // An attempt may still arrive, and would pass for the session's next transaction.
         this.#session = undefined;
       }
@@ -104,69 +113,86 @@ export class Producer {
     if (!this.#batch?.isInDoubt) {
       this.#batch = undefined;
       const session = await this.#ensureSession();
+      if (this.#position === 0) await this.#readEnd();
       if (this.#pending.size === 0) return;
       this.#batch = { session, pushes: this.#selectPushes(), isInDoubt: false };
     }
 
     const batch = this.#batch;
     for (const push of batch.pushes) push.maybeApplied = true;
-    let isApplied = false;
+    let position: number | undefined;
     try {
-      isApplied = await this.#commit(batch);
+      position = await this.#commit(batch, { testsOrder: true });
+      position ??= await this.#commit(batch, { testsOrder: false });
     } catch (error) {
       batch.isInDoubt ||= isInDoubt(error);
       if (batch.isInDoubt || !isLeaseGone(error)) throw error;
       this.#session = undefined;
     } finally {
+      const isApplied = position !== undefined;
       for (const push of batch.pushes) push.maybeApplied = isApplied || batch.isInDoubt;
     }
-    if (isApplied) this.#settle(batch.pushes, (push) => push.resolve());
+
+    if (position === undefined) return;
+    for (const [index, push] of batch.pushes.entries()) {
+      if (this.#pending.delete(push)) push.resolve(formatJobId(batch.session, position, index));
+    }
+    this.#batch = undefined;
   }
 
-  /** @returns false if `end` is in another bucket than expected. */
-  async #commit({ session, pushes }: Batch): Promise<boolean> {
+  async #readEnd(): Promise<void> {
     const layout = this.#layout;
-    const { lease, version } = session;
-    const leaseName = lease.id.toString(16);
-    const key = layout.key("producers", leaseName);
-    const next = this.#position + pushes.length;
+    const txn = this.#client.txn().then(getLastJob(layout, this.#position), countReserve(layout));
+    const { header, results } = await commitOnce(txn, this.#ended.signal);
+    this.#position = findNextPosition(layout, header.revision, results[0]);
+    this.#lacksReserve = results[1].count === 0;
+  }
 
-    const bucket = formatNumber(toBucket(this.#position));
-    const jobs = pushes.map(({ value }, index) => {
-      const number = formatNumber(version * batchJobsMax + index);
-      return op.put(layout.key("jobs", `${bucket}/${leaseName}-${number}`), value);
-    });
+  /** @returns the position of the jobs, or undefined if a later job exists or the reserve does not. */
+  async #commit(
+    batch: Batch,
+    { testsOrder }: { testsOrder: boolean },
+  ): Promise<number | undefined> {
+    const layout = this.#layout;
+    const { session } = batch;
+    const key = layout.key("producers", session.lease.id.toString(16));
+    let position = this.#position;
 
     const txn = this.#client
       .txn()
-      .if(compare(key).version("=", version), ...this.#isInSameBucket())
-      .then(op.put(key, "", { lease: lease.id }), op.put(layout.end, formatNumber(next)), ...jobs)
-      .else(op.get(key), op.get(layout.end));
-    const result = await attemptCommit(txn, this.#ended.signal);
+      .if(compare(key).version("=", session.version))
+      .then(op.put(key, formatNumber(position), { lease: session.lease.id }))
+      .else(op.get(key), getLastJob(layout, position), countReserve(layout));
+    this.#addJobs(txn, batch, position);
+    if (testsOrder) txn.if(compare(jobsFrom(layout, position)).version("=", 0));
+    if (this.#lacksReserve) txn.then(...putReserve(layout));
+    else txn.if(hasReserve(layout));
 
-    if (result.succeeded) {
-      this.#position = next;
-    } else {
-      const [producer, end] = result.results;
-      const storedVersion = producer.pairs[0]?.version ?? 0;
-      [this.#position] = parseNumbers(end.pairs[0]);
-      if (storedVersion === version) return false;
-      if (storedVersion < version) throw toCallError(errLeaseNotFound);
+    const result = await commitOnce(txn, this.#ended.signal);
+    this.#position = Math.max(position + 1, result.header.revision);
+    this.#lacksReserve = false;
+    if (!result.succeeded) {
+      const [producer, last, reserve] = result.results;
+      this.#position = Math.max(this.#position, findNextPosition(layout, 0, last));
+      this.#lacksReserve = reserve.count === 0;
+
+      const [stored] = producer.pairs;
+      if ((stored?.version ?? 0) === session.version) return undefined;
+      if (stored === undefined || stored.version < session.version) {
+        throw toCallError(errLeaseNotFound);
+      }
+      position = parseNumber(stored.text()) ?? position;
     }
 
     session.version++;
-    return true;
+    return position;
   }
 
-  #isInSameBucket(): Compare[] {
-    const end = compare(this.#layout.end);
-    if (this.#position === 0) return [end.version("=", 0)];
-
-    const first = toBucket(this.#position) * positionsPerBucket;
-    return [
-      end.value(">", formatNumber(Math.max(0, first - 1))),
-      end.value("<", formatNumber(first + positionsPerBucket)),
-    ];
+  #addJobs(txn: Txn, { session, pushes }: Batch, position: number): void {
+    for (const [index, { value, delayMs }] of pushes.entries()) {
+      const writes = this.#layout.buildPush(formatJobId(session, position, index), value, delayMs);
+      for (const [key, bytes] of writes) txn.then(op.put(key, bytes));
+    }
   }
 
   #selectPushes(): Push[] {
@@ -180,10 +206,10 @@ export class Producer {
     return pushes;
   }
 
-  #settle(pushes: readonly Push[], settle: (push: Push) => void): void {
+  #reject(pushes: readonly Push[], error: unknown): void {
     this.#batch = undefined;
     for (const push of pushes) {
-      if (this.#pending.delete(push)) settle(push);
+      if (this.#pending.delete(push)) push.reject(error);
     }
   }
 

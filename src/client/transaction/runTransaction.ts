@@ -23,7 +23,7 @@ import type { TxnResult } from "../kv/results.ts";
 import { writeWithTtl } from "../kv/ttl.ts";
 import { checkCondition, op, type Txn } from "../kv/txn.ts";
 import { waitOptions } from "../options.ts";
-import { type CallName, nameFailure } from "../unaryCall.ts";
+import { type CallName, named, nameFailure } from "../unaryCall.ts";
 import type { OptionsOf } from "../unknownOptions.ts";
 import { Transaction } from "./transaction.ts";
 
@@ -178,6 +178,7 @@ class Commit {
 
   /** @returns the revision, or the reason why nothing was written. */
   async send(): Promise<number | "conflict" | "unavailable"> {
+    await named(this.#parts.call, this.#transaction.preparePushes());
     const { writes, revision } = this.#transaction;
     const isReadOnly = writes.isEmpty;
     // Without writes, the transaction takes effect at the revision of its reads.

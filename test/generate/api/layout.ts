@@ -60,7 +60,10 @@ required. Without a stated default, it is then false or has no effect.
       `Client.lock Client.tryLock Client.withLock Lock Client.election Election Leadership LeaderTerm
       LeaderLoop`,
     ),
-    chapter("Queues and semaphores", "Client.queue Queue Job Client.semaphore Semaphore"),
+    chapter(
+      "Queues and semaphores",
+      "Client.queue Queue Job JobState JobCounts JobInfo Client.semaphore Semaphore",
+    ),
     chapter(
       "Registrations and views",
       "Client.register Registration Client.view LiveView ViewEvents ViewChange",

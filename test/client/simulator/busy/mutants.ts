@@ -1,5 +1,7 @@
 // Deliberate defects of the client that only a busy program shows.
 import type { Mutant } from "../../../simulator/mutants/mutant.ts";
+import { queueMutants } from "./queueMutants.ts";
+import { semaphoreMutants } from "./semaphoreMutants.ts";
 
 const concurrency = "src/client/concurrency";
 const connection = "src/client/connection";
@@ -168,95 +170,6 @@ export const busyMutants: readonly Mutant[] = [
     find: `rejectEmptyStart("prefix", range.prefix);`,
     replace: "{}",
   },
-  {
-    name: "busy: queues: a repeated push ignores the version of its producer",
-    trap,
-    file: "src/client/jobs/producer.ts",
-    find: 'compare(key).version("=", version), ',
-    replace: "",
-  },
-  {
-    name: "busy: queues: a push overtakes the waiting ones",
-    trap,
-    file: "src/client/jobs/producer.ts",
-    find: "pushes.push(push);",
-    replace: "pushes.unshift(push);",
-  },
-  {
-    name: "busy: queues: done ignores the loss of its claim",
-    trap,
-    file: "src/client/jobs/job.ts",
-    find: '.if(compare(key).modRevision("=", revision))',
-    replace: "",
-  },
-  {
-    name: "busy: queues: a repeated done does not recognize its commit",
-    trap,
-    file: "src/client/jobs/job.ts",
-    find: "claim.text() === finishedClaim",
-    replace: "false",
-  },
-  {
-    name: "busy: queues: a worker claims a job that another one holds",
-    trap,
-    file: "src/client/jobs/queue.ts",
-    find: 'compare(claim).version("=", 0), ',
-    replace: "",
-  },
-  {
-    name: "busy: queues: a claim is repeated after a lost response",
-    trap,
-    file: "src/client/jobs/queue.ts",
-    find: "(error) => !isInDoubt(error)",
-    replace: "() => true",
-  },
-  {
-    name: "busy: queues: a claim is not counted as an attempt",
-    trap,
-    file: "src/client/jobs/job.ts",
-    find: "pair.version - 1",
-    replace: "pair.version",
-  },
-  {
-    name: "busy: queues: a job that cannot be decoded is dropped",
-    trap,
-    file: "src/client/jobs/queue.ts",
-    find: '.then(op.put(layout.key("invalid", path), pair.value))',
-    replace: "",
-  },
-  {
-    name: "busy: queues: a push wakes no worker",
-    trap,
-    file: "src/client/jobs/backlog.ts",
-    find: "if (equalBytes(pair.key, end)) return true;",
-    replace: "",
-  },
-  {
-    name: "busy: queues: a bucket with only claimed jobs counts as finished",
-    trap,
-    file: "src/client/jobs/backlog.ts",
-    find: "contents.jobs.length === 0 &&",
-    replace: "paths.length === 0 &&",
-  },
-  {
-    name: "busy: queues: a semaphore admits one holder too many",
-    trap,
-    file: "src/client/concurrency/semaphore.ts",
-    find: "ahead.length < this.#limit) return place",
-    replace: "ahead.length <= this.#limit) return place",
-  },
-  {
-    name: "busy: queues: an admission does not wake the next waiter",
-    trap,
-    file: "src/client/concurrency/semaphore.ts",
-    find: "if (!place.hasMore) {",
-    replace: "if (true) {",
-  },
-  {
-    name: "busy: queues: a semaphore accepts another limit",
-    trap,
-    file: "src/client/concurrency/semaphore.ts",
-    find: "if (other === undefined) return result;",
-    replace: "return result;",
-  },
+  ...queueMutants,
+  ...semaphoreMutants,
 ];

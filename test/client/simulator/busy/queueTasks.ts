@@ -1,51 +1,17 @@
-// The tasks of a busy program that use a queue and a semaphore.
+// The task of a busy program that takes the jobs of a queue one at a time.
 import { utf8Text } from "../../../../src/base/bytes.ts";
-import { StatusCode } from "../../../../src/base/errors.ts";
-import { CallError } from "../../../../src/client/callError.ts";
-import type { Client } from "../../../../src/client/client.ts";
-import type { Codec } from "../../../../src/client/codecs/codec.ts";
-import type { Lock } from "../../../../src/client/concurrency/lock.ts";
+import type { CallError } from "../../../../src/client/callError.ts";
 import type { Job } from "../../../../src/client/jobs/job.ts";
 import { op } from "../../../../src/client/kv/txn.ts";
 import { type Context, patient, runConcurrently } from "./context.ts";
 import type { Change } from "./history.ts";
+import { codec, createLossyNamespace, isCreation } from "./queueSupport.ts";
 
 /** The first attempt of "returned" releases the job, and that of "lost" loses its claim. */
 const values = ["returned", "invalid", "lost", "last"] as const;
 const validValues = values.filter((value) => value !== "invalid");
 const workerCount = 2;
 const wait = { timeoutMs: patient.timeoutMs };
-
-const codec: Codec<string> = {
-  encode: (value) => value,
-  decode: (bytes) => {
-    if (utf8Text(bytes) === "invalid") throw new TypeError("the value is invalid");
-    return utf8Text(bytes);
-  },
-};
-
-/** A fault of the cluster rarely hits a given request, so this client loses responses itself. */
-function createLossyNamespace({ client, draw, sleep, pauseMs }: Context, name: string): Client {
-  const lossy = client.namespace(name);
-  const createTxn = lossy.txn.bind(lossy);
-
-  lossy.txn = () => {
-    const txn = createTxn();
-    const commit = txn.commit.bind(txn);
-    txn.commit = async (options) => {
-      const result = await commit(options);
-      if (draw(6) > 0) return result;
-
-      await sleep(draw(pauseMs));
-      const details = { reason: "unavailable", maybeApplied: true } as const;
-      throw new CallError(StatusCode.unavailable, "the response was lost", details);
-    };
-    return txn;
-  };
-  return lossy;
-}
-
-const isCreation = ({ revision, createRevision }: Change): boolean => revision === createRevision;
 
 async function work(context: Context, name: string, job: Job<string>): Promise<void> {
   const { observer, outsider } = context;
@@ -73,7 +39,7 @@ async function work(context: Context, name: string, job: Job<string>): Promise<v
 
 function checkQueue({ observer }: Context, name: string): void {
   const list = (folder: string): Change[] => observer.history.listChanges(name + folder);
-  const pathOf = ({ key }: Change): string => key.split("/").slice(-2).join("/");
+  const pathOf = ({ key }: Change): string => key.split("/").at(-1) ?? "";
 
   const pushed = list("queue/jobs/").filter(isCreation);
   const pushedValues = pushed.map(({ value }) => value);
@@ -98,9 +64,7 @@ export async function serveQueue(context: Context, name: string): Promise<void> 
 
   const client = createLossyNamespace(context, name);
   const queue = client.queue("queue", codec);
-  // From position 30, the jobs span two buckets.
-  await context.outsider.put(`${name}queue/end`, "00000000001e");
-  const { header } = await client.getAll("queue/end", { retryForMs: patient.timeoutMs });
+  const { header } = await client.getAll("results/", { retryForMs: patient.timeoutMs });
   const end = new AbortController();
   const { signal } = end;
 
@@ -132,43 +96,4 @@ export async function serveQueue(context: Context, name: string): Promise<void> 
     index === 0 ? produce().finally(() => end.abort()) : serve(),
   );
   context.observer.later(() => checkQueue(context, name));
-}
-
-/** The third holder stays until the fourth is admitted, so its admission must wake that one. */
-export async function shareSemaphore(context: Context, name: string): Promise<void> {
-  const { client, observer, sleep, draw, pauseMs } = context;
-  if (client.semaphore === undefined) return;
-
-  const limit = 2;
-  const semaphore = client.semaphore(name, limit);
-  const lastAdmitted = Promise.withResolvers<void>();
-  let admittedCount = 0;
-
-  const hold = async (lock: Lock): Promise<void> => {
-    using _holding = observer.hold(utf8Text(lock.key), lock.revision, lock.lost);
-    admittedCount++;
-    const number = admittedCount;
-    if (number === 2 * limit) lastAdmitted.resolve();
-
-    const { revision } = (await client.put(`${name}admitted`, "")).header;
-    observer.later(() => {
-      const calls = observer.history.list((key) => key.startsWith(`${name}/`), revision);
-      const older = calls.filter(({ createRevision }) => createRevision < lock.revision);
-      observer.expect("whether a semaphore admits too many", older.length >= limit, false);
-    });
-
-    if (number === 1) {
-      const attempt = client.semaphore(name, limit + 9).run(() => "admitted", patient);
-      const outcome = await attempt.catch((error: CallError) => error.code);
-      observer.expectUnlessFault("another limit", outcome, StatusCode.failedPrecondition);
-    }
-    await (number === limit + 1 ? lastAdmitted.promise : sleep(draw(pauseMs)));
-  };
-
-  await runConcurrently(2 * limit, () =>
-    semaphore.run(hold, patient).catch((error: unknown) => {
-      lastAdmitted.resolve();
-      throw error;
-    }),
-  );
 }

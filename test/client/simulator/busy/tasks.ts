@@ -8,7 +8,9 @@ import type { Lock, LockOptions } from "../../../../src/client/concurrency/lock.
 import { op } from "../../../../src/client/kv/txn.ts";
 import { type Context, patient, runConcurrently } from "./context.ts";
 import { type Entry, eventToEntry, pairToEntry } from "./observer.ts";
-import { serveQueue, shareSemaphore } from "./queueTasks.ts";
+import { serveQueue } from "./queueTasks.ts";
+import { shareSemaphore } from "./semaphoreTasks.ts";
+import { workOnQueue } from "./workTask.ts";
 
 /** @param name no other run of any task has this name, or one that begins with it. */
 export type Task = (context: Context, name: string) => Promise<void>;
@@ -203,5 +205,5 @@ export const tasks: Readonly<Record<string, Task>> = {
   registerBriefly,
   keepPermanentKey,
   // With --commit and --against, the client may be that of an earlier release.
-  ...("queue" in Client.prototype && { serveQueue, shareSemaphore }),
+  ...("queue" in Client.prototype && { serveQueue, workOnQueue, shareSemaphore }),
 };

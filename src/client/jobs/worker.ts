@@ -1,0 +1,172 @@
+// Waits for jobs and claims them. A call of `take` uses a worker for one job, and `work` for all.
+
+import { asNotApplied } from "../callError.ts";
+import { grantForCall, type KeyStore } from "../concurrency/keyStore.ts";
+import { leaveMsMax } from "../concurrency/lease.ts";
+import { explainByLeaseLoss, isLeaseGone } from "../concurrency/queue.ts";
+import { Backoff, isTransient, pause, within } from "../connection/retry.ts";
+import type { Duration } from "../duration.ts";
+import { anyOf } from "../signals.ts";
+import type { Backlog, Listing } from "./backlog.ts";
+import { Claim } from "./claim.ts";
+import { type Claimed, ClaimRequest, claimJobsMax } from "./claimRequest.ts";
+import { IdleLine } from "./idleLine.ts";
+import type { Layout } from "./layout.ts";
+import { commitOnce, commitWithRetries, isInDoubt, isQuotaFull } from "./requests.ts";
+import { deleteReserve } from "./reserve.ts";
+import { Session } from "./session.ts";
+
+/** What the workers of one `Queue` object share. */
+export interface WorkerParts {
+  readonly client: KeyStore;
+  readonly layout: Layout;
+  readonly backlog: Backlog;
+  /** The number of candidates beyond the wanted jobs. It follows the number of competing workers. */
+  spareCount: number;
+}
+
+export const spareCountInitial = 15;
+const spareCountMax = 104;
+
+export interface WorkerSettings {
+  readonly name: string;
+  readonly ttl: number | Duration;
+  /** The number of jobs that it may hold at a time. */
+  readonly concurrency: number;
+  /** Limits an attempt to grant a lease, so that an outage is reported. */
+  readonly grantTimeoutMs?: number;
+  /** Receives the errors after which it tries again. */
+  readonly onRetry: (error: unknown) => void;
+  /** Called whenever it has found no job. */
+  readonly onIdle?: (signal: AbortSignal) => Promise<void>;
+}
+
+export interface Demand {
+  /** The number of jobs that can start now. */
+  readonly countFree: () => number;
+  /** Ends the wait for jobs. */
+  readonly signal: AbortSignal | undefined;
+  /** Ends the wait for a claim that has been sent, whose jobs then lose an attempt. */
+  readonly claimSignal: AbortSignal | undefined;
+}
+
+export class Worker {
+  readonly #parts: WorkerParts;
+  readonly #settings: WorkerSettings;
+  #session: Session | undefined;
+  /** A quota or a slow link may be too small for many jobs at once. */
+  #batchMax = claimJobsMax;
+  /** Whether a claim has had an unknown outcome. Other requests have no effect on the jobs. */
+  #mayHaveClaimed = false;
+
+  constructor(parts: WorkerParts, settings: WorkerSettings) {
+    this.#parts = parts;
+    this.#settings = settings;
+  }
+
+  /** Waits until it has claimed jobs, or none can start. It outlasts outages and a full quota. */
+  async claim(demand: Demand): Promise<Claim[]> {
+    const backoff = new Backoff();
+    for (;;) {
+      try {
+        return await this.#claimInSession(await this.#ensureSession(demand.signal), demand);
+      } catch (error) {
+        const isTemporary = isTransient(error) || isLeaseGone(error) || isQuotaFull(error);
+        if (!isTemporary) throw this.#mayHaveClaimed ? error : asNotApplied(error);
+
+        this.#settings.onRetry(error);
+        await pause(backoff.failed(), demand.signal);
+      }
+    }
+  }
+
+  /** Its claims remain. Without any, it waits a limited time for the revocation of its lease. */
+  async close(): Promise<void> {
+    if (this.#session === undefined) return;
+    await within(this.#session.retire(), { timeoutMs: leaveMsMax }).catch(() => {});
+  }
+
+  async #ensureSession(signal: AbortSignal | undefined): Promise<Session> {
+    if (this.#session?.isUsable) return this.#session;
+    this.#session?.retire().catch(() => {});
+
+    const { client } = this.#parts;
+    const { ttl, grantTimeoutMs: timeoutMs } = this.#settings;
+    const lease = await grantForCall(client, { ttl, timeoutMs, signal });
+    this.#session = new Session(client, lease);
+    return this.#session;
+  }
+
+  async #claimInSession(session: Session, demand: Demand): Promise<Claim[]> {
+    const { backlog, client, layout } = this.#parts;
+    const line = new IdleLine(this.#parts, session);
+    const { signal, dispose } = anyOf([demand.signal, session.lease.lost]);
+
+    try {
+      for (;;) {
+        const wanted = Math.min(this.#settings.concurrency, this.#batchMax);
+        const listing = await backlog.list(wanted + this.#parts.spareCount, signal);
+        if (listing.places.length === 0) {
+          await this.#settings.onIdle?.(signal);
+          await line.wait(listing, signal);
+          continue;
+        }
+
+        // The claims of the jobs that have ended are deleted first, so they never exceed the limit.
+        const count = Math.min(demand.countFree(), wanted);
+        if (count <= 0) return [];
+        await within(session.settle(), { signal });
+        void line.wakeOthers(listing.waitingCount - count);
+
+        const claimed = await this.#send(session, line, { listing, count, demand });
+        if (claimed.length > 0) {
+          return claimed.map((stored) => new Claim({ client, layout, session }, stored));
+        }
+      }
+    } catch (error) {
+      // A request that arrives late could write a key that nobody would delete.
+      if (isInDoubt(error) || isLeaseGone(error)) session.retire().catch(() => {});
+      if (isQuotaFull(error)) session.remove(deleteReserve(layout)).catch(() => {});
+      throw explainByLeaseLoss(error, session.lease);
+    } finally {
+      line.leave();
+      dispose();
+    }
+  }
+
+  async #send(
+    { lease }: Session,
+    line: IdleLine,
+    { listing, count, demand }: { listing: Listing; count: number; demand: Demand },
+  ): Promise<Claimed[]> {
+    const parts = this.#parts;
+    const { client, layout } = parts;
+    const claimParts = { client, layout, lease: lease.id, worker: this.#settings.name };
+    const candidates = listing.places.slice(0, count + parts.spareCount);
+    const request = new ClaimRequest(claimParts, candidates, count);
+    const txn = request.build().then(...line.buildLeave());
+    const { signal, dispose } = anyOf([demand.claimSignal, lease.lost]);
+
+    try {
+      const { claimed, takenCount } = request.parse(await commitOnce(txn, signal));
+      line.onLeft();
+      const needed = Math.max(2 * takenCount, Math.floor(0.9 * parts.spareCount), 1);
+      parts.spareCount = Math.min(needed, spareCountMax);
+      this.#batchMax = Math.min(2 * this.#batchMax, claimJobsMax);
+      return claimed;
+    } catch (error) {
+      this.#batchMax = 1;
+      if (!isInDoubt(error)) throw error;
+
+      this.#mayHaveClaimed = true;
+      const recovered = await commitWithRetries(request.buildRecovery(), signal).catch(() => {
+        throw error;
+      });
+      const claimed = request.parseRecovery(recovered);
+      if (claimed.length === 0) throw error;
+      return claimed;
+    } finally {
+      dispose();
+    }
+  }
+}
