@@ -9,7 +9,7 @@ import { tempDir } from "../../bench/harness/tempDir.ts";
 import { LogIndex, Term } from "../../src/base/brand.ts";
 import { silentLog } from "../../src/base/ports.ts";
 import { Table } from "../../src/storage/engine.ts";
-import { measureFreeBytes, probeFreeBytes } from "../../src/storage/fileSystemSpace.ts";
+import { canWrite, measureFreeBytes } from "../../src/storage/fileSystemSpace.ts";
 import { writeFileDurably } from "../../src/storage/jsonFile.ts";
 import { loadAddon } from "../../src/storage/lmdb/engineChoice.ts";
 import { type LmdbBackend, openLmdbBackend } from "../../src/storage/lmdb/lmdbBackend.ts";
@@ -102,7 +102,7 @@ onEachEngine("a write that a quota cuts short is no broken disk", async (engine,
   for (let tries = 0; tries < 2; tries++) {
     await assert.rejects(submit(backend.engine, { puts }), { failure: { kind: "noSpace" } });
   }
-  assert.ok(probeFreeBytes(directory, 64 * mib) < 3 * mib);
+  assert.equal(canWrite(directory, 3 * mib), false);
   const text = "x".repeat(4 * mib);
   await assert.rejects(writeFileDurably(path.join(disk.path, "text"), text), /quota exceeded/);
 

@@ -4,6 +4,7 @@
 // It needs a snapshot, which does not fit beside that store.
 
 import { sizeText } from "../../base/text/sizeText.ts";
+import { spaceRules } from "../../member/space/spaceRules.ts";
 import { nearlyFullShare } from "../../protocol/usage/advice.ts";
 import { majorityOf } from "../../raft/quorum.ts";
 import type { Problem } from "./comparison.ts";
@@ -13,7 +14,7 @@ import { see } from "./runbooks.ts";
 import type { SpaceRemedies } from "./spaceRemedies.ts";
 
 /** With this much free space, the log and the store can continue. */
-const sufficientBytes = 32 << 20;
+const sufficientBytes = 2 * spaceRules.bytes.segment;
 /** A member needs a few files at a time, and may have just removed those of a failed attempt. */
 const inodesMin = 4;
 /** A single transfer can fail for many reasons. */

@@ -21,7 +21,7 @@ import {
 import { checkBatch } from "../engineBatch.ts";
 import { EngineFault } from "../engineFault.ts";
 import type { StoreEngine } from "../engineNames.ts";
-import { measureFreeBytes, probeFreeBytes } from "../fileSystemSpace.ts";
+import { canWrite, measureFreeBytes } from "../fileSystemSpace.ts";
 import { useNativeCrc } from "../wal/nativeCrc.ts";
 import { type ColdReadsOptions, LmdbColdReads, ReadWeight } from "./coldReads.ts";
 import { chooseAddon } from "./engineChoice.ts";
@@ -385,14 +385,12 @@ export class LmdbEngine implements Engine {
 
   /** LMDB may reject all writes after ENOSPC. @throws {EngineFault} while the disk is full. */
   #recover(bytes: number): void {
-    // The pages of a batch may be half empty.
-    const ampleBytes = 2 * (bytes + cutShortBelowBytes);
-    const neededBytes = bytes + fullBelowBytes;
-    const isFull = measureFreeBytes(this.#directory, this.#file) < neededBytes;
-    const freeBytes = isFull ? 0 : probeFreeBytes(this.#directory, ampleBytes, this.#file);
-    if (freeBytes < neededBytes) throw new EngineFault({ kind: "noSpace" });
+    if (!canWrite(this.#directory, bytes + fullBelowBytes, this.#file)) {
+      throw new EngineFault({ kind: "noSpace" });
+    }
 
-    this.#hadSpace = freeBytes >= ampleBytes;
+    // The pages of a batch may be half empty.
+    this.#hadSpace = canWrite(this.#directory, 2 * (bytes + cutShortBelowBytes), this.#file);
     this.reopen(() => {});
     this.#wasFull = false;
   }

@@ -25,7 +25,7 @@ export function listCompanions(directory: string, kind: NumberedKind | "converte
   const listIn = (parent: string): string[] =>
     fs
       .readdirSync(parent)
-      .filter((name) => name.startsWith(prefix))
+      .filter((name) => name === prefix || name.startsWith(`${prefix}-`))
       .map((name) => path.join(parent, name));
 
   return [path.dirname(directory), directory]

@@ -5,7 +5,7 @@ import { randomBytes } from "node:crypto";
 import fs from "node:fs";
 import { attempt } from "../../base/attempt.ts";
 import { isDiskFullError } from "../../base/fileError.ts";
-import { probeFreeBytes } from "../fileSystemSpace.ts";
+import { canWrite } from "../fileSystemSpace.ts";
 
 /** Enough for the writes in progress, and for votes afterwards. */
 const ballastBytes = 8 << 20;
@@ -33,7 +33,7 @@ export class BallastFile {
    */
   hold(): boolean {
     if (this.#isHeld) return true;
-    if (probeFreeBytes(this.#directory, 2 * ballastBytes) < 2 * ballastBytes) return false;
+    if (!canWrite(this.#directory, 2 * ballastBytes)) return false;
 
     try {
       // Zeros would take no space on a file system that compresses.

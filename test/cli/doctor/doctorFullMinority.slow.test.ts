@@ -26,7 +26,8 @@ test("doctor's steps bring back a minority whose disk has filled", async (t) => 
 
   const awaitReport = (expected: RegExp): Promise<string> =>
     retryTransient(async () => {
-      const args = ["doctor", `--endpoints=${cluster.endpoints}`];
+      // Doctor waits this long for the member that is behind.
+      const args = ["doctor", `--endpoints=${cluster.endpoints}`, "--command-timeout=2s"];
       const { stdout } = await ownCtl({ tool: "quorlet", args });
       const report = stdout.replaceAll(/\s+/g, " ");
       assert.match(report, expected);
