@@ -9,8 +9,6 @@ export interface LogDisk {
    * Only `sync` then reports durability and errors, and it waits for every outstanding `syncNow`.
    */
   readonly isBackground?: boolean;
-  /** A limit on the size of segments, for a disk that is too small for those of the usual size. */
-  readonly segmentBytesMax?: number;
   /**
    * Whether the disk is full, and needs free blocks even to overwrite a segment. It then has space
    * only for votes, until `prepare` succeeds.

@@ -390,8 +390,7 @@ export class LogFile {
 
   #nextBytes(): number {
     const doubled = Math.max(firstSegmentBytes, this.#active.file.bytes * 2);
-    const { disk, segmentBytesMax } = this.#options;
-    return Math.min(segmentBytesMax, disk.segmentBytesMax ?? Infinity, doubled);
+    return Math.min(this.#options.segmentBytesMax, doubled);
   }
 
   // Prepare the next segment early, to have it ready under load and to notice a full disk in time.

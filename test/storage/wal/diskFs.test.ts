@@ -216,24 +216,6 @@ test("a spare file without zeros keeps its space when another file fills the dis
   assert.deepEqual(spares(path.join(mount, "log")), []);
 });
 
-test("the segments of a log stay short on a small volume", async (t) => {
-  for (const [volumeMib, segmentMib] of [
-    [128, 4],
-    [1_024, 8],
-  ] as const) {
-    const counts = { bsize: mebibyte, frsize: mebibyte, blocks: volumeMib, bavail: volumeMib };
-    t.mock.method(fs, "statfsSync", () => counts, { times: 1 });
-    const directory = freshPath();
-    const disk = new FsLogDisk(directory);
-    const log = openRaftLog(options(disk, { segmentBytesMax: 16 * mebibyte }));
-    for (let index = 1; index <= 5; index++) await save(log, index, index + 1, mebibyte);
-
-    const sizes = disk.list().map((name) => fs.statSync(path.join(directory, name)).size);
-    log.close();
-    assert.deepEqual(sizes, [4 * mebibyte, segmentMib * mebibyte]);
-  }
-});
-
 test("a log is in the background while its disk is slow, but not after single stalls", async () => {
   const disk = new FsLogDisk(freshPath());
   let nowMs = 0;
