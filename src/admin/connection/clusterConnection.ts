@@ -381,7 +381,8 @@ export class ClusterConnection {
       ...(token !== "" && { headers: { token } }),
     };
     const abandonMsMin = silenceMs < idleTimeoutMs ? idleTimeoutMs : 0;
-    this.#sockets = new SocketChannel(valid, dial, options, { staggerMs, isPinned, abandonMsMin });
+    const routing = { staggerMs, isPinned, abandonMsMin, hasFinalTimeouts: commandMs >= 1 };
+    this.#sockets = new SocketChannel(valid, dial, options, routing);
     this.#sockets.onConnection(() => this.#firstConnection.resolve());
     this.#watchProxyLogin(this.#sockets, valid);
     this.#keepRunning = setInterval(() => {}, timerMsMax);

@@ -16,7 +16,7 @@ import { equalBytes, toLatin1 } from "../../base/bytes.ts";
 import { errLeaseNotFound } from "../../base/errors.ts";
 import { callTagMin, exactAttemptsMax, queueKey, queuePrefix } from "../../base/queueKeys.ts";
 import type { Compare } from "../../protocol/proto/kv.ts";
-import { CallError, isTimeout } from "../callError.ts";
+import { CallError } from "../callError.ts";
 import { retryTransient, within } from "../connection/retry.ts";
 import type { Bytes } from "../kv/requests.ts";
 import type { KeyValue } from "../kv/results.ts";
@@ -351,7 +351,7 @@ export class QueueKey implements QueueLease {
       );
       return result.succeeded ? undefined : result.results[0].pairs[0];
     } catch (error) {
-      if (isTimeout(error)) return undefined;
+      if (this.lease.isLeftToExpire(error)) return undefined;
       throw error;
     }
   }

@@ -8,6 +8,7 @@ import {
   deadlineExceeded,
   isClosed,
   isTimeout,
+  mayHaveApplied,
 } from "../callError.ts";
 import { type Duration, toMs } from "../duration.ts";
 import { clampTimeoutMs } from "../numbers.ts";
@@ -19,6 +20,15 @@ import { isFromProxy } from "./proxyErrors.ts";
 const retryMsMin = 20;
 const retryMsMax = 1_000;
 
+/** The `cause` of a timeout that the user has given for each request, and that ends any call. */
+const givenLimit = new Error("the request has exceeded its given timeout");
+
+/** Keeps a request's timeout from being retried. */
+export function asFinalTimeout(error: EtcdError): CallError {
+  const details = { maybeApplied: mayHaveApplied(error), cause: givenLimit };
+  return new CallError(error.code, error.message, { reason: "deadline", ...details });
+}
+
 /**
  * Whether the error is temporary: the member is unreachable, has no leader, is overloaded or has
  * not responded in time, or a proxy has responded in its place. Another attempt may succeed, perhaps
@@ -26,7 +36,8 @@ const retryMsMax = 1_000;
  */
 export function isTransient(error: unknown): boolean {
   if (!(error instanceof EtcdError) || isClosed(error)) return false;
-  if (error.code === StatusCode.unavailable || isTimeout(error) || isFromProxy(error)) return true;
+  if (isTimeout(error)) return error.cause !== givenLimit;
+  if (error.code === StatusCode.unavailable || isFromProxy(error)) return true;
   return error.code === StatusCode.unknown && error.message.endsWith("too many requests");
 }
 
