@@ -7,7 +7,6 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { after, test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
-import { execute } from "../../src/cli/io/execute.ts";
 import { findProcess, listProcesses } from "../../src/cli/io/processList.ts";
 import { Cluster } from "../../src/quorlet.ts";
 import { noProc } from "../support/needs.ts";
@@ -122,9 +121,9 @@ test("a signal that the command ignores stops nothing", { skip: noProc }, async 
   // The command ends when lock has replaced its witnesses, which it does for each signal.
   const script = `trap '' HUP
     children() { grep -ls "^PPid:.$PPID$" /proc/[0-9]*/status; }
-    until [ "$(children | wc -l)" = 3 ]; do sleep 0.05; done
+    until [ "$(children | wc -l)" = 4 ]; do sleep 0.05; done
     before=$(children); kill -HUP 0
-    until [ "$(children | grep -cxF "$before")" = 1 ]; do sleep 0.05; done
+    until [ "$(children | grep -cxF "$before")" = 2 ]; do sleep 0.05; done
     sleep 600 >/dev/null & echo $!`;
   const args = [serverEntry, "lock", "ignored", ...where, "--", "bash", "-c", script];
   const lock = spawn(process.execPath, args, {
@@ -139,17 +138,18 @@ test("a signal that the command ignores stops nothing", { skip: noProc }, async 
   assert.deepEqual({ code, isZombie: server?.isZombie }, { code: 0, isZombie: false });
 });
 
-const supervised = { environment: process.env, supervisedBy: { ETCD_LOCK_KEY: "none" } };
+test("lock leaves no child for another to reap", { skip: noProc }, async () => {
+  // The others are the guard and the two witnesses.
+  const script = `children() { grep -ls "^PPid:.$PPID$" /proc/[0-9]*/status; }
+    until [ "$(children | wc -l)" = 4 ]; do sleep 0.05; done
+    children | cut -d/ -f3`;
+  const args = [serverEntry, "lock", "reaping", ...where, "--", "sh", "-c", script];
+  const lock = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "ignore"] });
 
-test("a supervised command leaves no child for another to reap", { skip: noProc }, async () => {
-  const listChildren = (): readonly number[] =>
-    listProcesses().flatMap(({ pid, parentPid }) => (parentPid === process.pid ? pid : []));
-  const earlier = listChildren();
+  const [output] = await Promise.all([text(lock.stdout), once(lock, "exit")]);
 
-  await execute(["true"], supervised);
-
-  const left = listChildren().filter((pid) => !earlier.includes(pid));
-  assert.deepEqual(left, []);
+  const children = output.trim().split("\n").map(Number);
+  assert.deepEqual(children.map(findProcess), [undefined, undefined, undefined, undefined]);
 });
 
 test("a command is awaited although cat cannot be started", { skip: noProc }, async () => {
@@ -165,8 +165,8 @@ test("only quorlet lock supervises its command", async () => {
     const { code } = await ownCtl({
       tool,
       args: ["lock", "supervised", ...where, "--", "program"],
-      onExecute: async (_command, _variables, _stop, isSupervised) => {
-        assert.equal(isSupervised, tool === "quorlet");
+      onExecute: async (_command, _variables, _stop, supervised) => {
+        assert.deepEqual(supervised, tool === "quorlet" ? { ttl: 10 } : undefined);
       },
     });
     assert.equal(code, 0);

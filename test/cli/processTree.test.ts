@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { listFromPs } from "../../src/cli/io/processList.ts";
-import { terminateTree } from "../../src/cli/io/processTree.ts";
+import { terminateTrees } from "../../src/cli/io/processTree.ts";
 import { noProc } from "../support/needs.ts";
 
 const lacks = (program: string): string | false =>
@@ -17,7 +17,7 @@ async function terminateWhenReady(script: string, list?: typeof listFromPs): Pro
   const output = text(child.stdout);
   await once(child.stdout, "readable");
 
-  terminateTree(child.pid ?? assert.fail(), list);
+  terminateTrees([child.pid ?? assert.fail()], list);
   return (await output).replace("ready\n", "");
 }
 

@@ -61,8 +61,8 @@ export async function ownCtl({
         return (await lines.next())?.replace(/\n$/, "");
       },
       onKey: () => () => {},
-      execute: (command, variables, stop, isSupervised) =>
-        onExecute?.(command, variables, stop, isSupervised) ??
+      execute: (command, variables, stop, job) =>
+        onExecute?.(command, variables, stop, job) ??
         execute(command, {
           environment: { ...process.env, ...variables },
           stop,

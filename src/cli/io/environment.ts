@@ -37,16 +37,21 @@ export interface CommandIo {
    * Runs a program with additional environment variables. It shares this command's output.
    *
    * @param stop sends SIGTERM to the program, which is still awaited.
-   * @param isSupervised whether a signal for this process stops the program. Its other processes,
-   *   which `variables` must identify, are then awaited too.
+   * @param job makes it the job of `quorlet lock`, whose processes `variables` must identify. The
+   *   TTL of the lock is in seconds.
    * @throws {Failure} with the program's exit code if it fails.
    */
   execute(
     command: readonly string[],
     variables: Readonly<Record<string, string>>,
     stop?: AbortSignal,
-    isSupervised?: boolean,
+    job?: { readonly ttl: number },
   ): Promise<void>;
+  /**
+   * Keeps the input and the open files for a job. Call it before connecting. A signal that aborts
+   * `interrupted` before the job starts then ends the process, after the command has returned.
+   */
+  prepareJob?(): Promise<void>;
   /**
    * Returns a signal that is aborted when the user or the system stops the command. After the first
    * call, the process no longer ends automatically.

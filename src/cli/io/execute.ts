@@ -1,12 +1,13 @@
 // Runs a program for the user. Its output goes to the output of this command.
 
 import type { ChildProcess } from "node:child_process";
+import { once } from "node:events";
 import { spawn } from "cross-spawn";
 import { Failure } from "../../admin/failure.ts";
 import { isUtf8, stringToBytes } from "../../admin/text/byteStrings.ts";
 import { quoted } from "../../admin/text/goText.ts";
-import { terminateTree } from "./processTree.ts";
-import { Supervision } from "./supervision.ts";
+import { isSystemError } from "../../base/fileError.ts";
+import { terminateTrees } from "./processTree.ts";
 
 const signalTexts: Readonly<Record<string, string>> = {
   SIGABRT: "aborted",
@@ -26,15 +27,10 @@ export interface ExecuteOptions {
   readonly onOutput?: (chunk: Uint8Array) => void;
   /** Sends SIGTERM to the program and its descendants. */
   readonly stop?: AbortSignal | undefined;
-  /**
-   * Variables of the environment that identify the program's processes. With them, a signal for
-   * this process stops the program, and all its processes are awaited.
-   */
-  readonly supervisedBy?: Readonly<Record<string, string>> | undefined;
 }
 
 /** Node.js can pass only UTF-8 to a program, so a shell produces any other bytes. */
-function withExactBytes(
+export function withExactBytes(
   command: readonly string[],
   environment: NodeJS.ProcessEnv,
 ): readonly string[] {
@@ -63,7 +59,7 @@ function shellWord(word: string): string {
 /** @throws {Failure} with the program's exit code if it fails. */
 export async function execute(
   [program = "", ...args]: readonly string[],
-  { environment, onOutput, stop, supervisedBy }: ExecuteOptions,
+  { environment, onOutput, stop }: ExecuteOptions,
 ): Promise<void> {
   // The signal may have been aborted while this module was loading.
   stop?.throwIfAborted();
@@ -75,35 +71,39 @@ export async function execute(
     for (const stream of [child.stdout, child.stderr]) stream?.on("data", onOutput);
   }
 
-  const terminate = (): void => {
-    if (child.pid !== undefined) terminateTree(child.pid);
-  };
-  stop?.addEventListener("abort", terminate);
-  child.on("exit", () => stop?.removeEventListener("abort", terminate));
-
-  // On Windows, a signal cannot be handled by its recipient.
-  const isSupervised = supervisedBy !== undefined && process.platform !== "win32";
-  const supervision = isSupervised
-    ? new Supervision(child, { variables: supervisedBy, stop })
-    : undefined;
+  terminateOnAbort(child, stop);
   try {
-    await waitForSuccess(child, program);
-  } finally {
-    await supervision?.finish();
+    await waitForSuccess(child, (_signal, message) => new Failure(message, signalCode));
+  } catch (error) {
+    throw isSystemError(error) ? explainStartError(error, program) : error;
   }
 }
 
-function waitForSuccess(child: ChildProcess, program: string): Promise<void> {
-  return new Promise((resolve, reject) => {
-    child.on("error", (error: NodeJS.ErrnoException) => {
-      const isMissing = error.code === "ENOENT" && !program.includes("/");
-      const reason = isMissing ? "executable file not found in $PATH" : error.message;
-      reject(new Failure(`exec: ${quoted(program)}: ${reason}`, undefined, { cause: error }));
-    });
-    child.on("close", (code, signal) => {
-      if (code === 0) resolve();
-      else if (signal === null) reject(new Failure(`exit status ${code}`, code ?? signalCode));
-      else reject(new Failure(`signal: ${signalTexts[signal] ?? signal}`, signalCode));
-    });
-  });
+export function terminateOnAbort(child: ChildProcess, stop: AbortSignal | undefined): void {
+  const terminate = (): void => {
+    if (child.pid !== undefined) terminateTrees([child.pid]);
+  };
+  stop?.addEventListener("abort", terminate);
+  child.on("exit", () => stop?.removeEventListener("abort", terminate));
+}
+
+/** @throws the system's error if the program cannot be started. */
+export async function waitForSuccess(
+  child: ChildProcess,
+  reportSignal: (signal: NodeJS.Signals, message: string) => Failure,
+): Promise<void> {
+  await once(child, "close");
+  const { exitCode, signalCode: signal } = child;
+  if (signal !== null) throw reportSignal(signal, `signal: ${signalTexts[signal] ?? signal}`);
+  if (exitCode !== 0) throw new Failure(`exit status ${exitCode}`, exitCode ?? signalCode);
+}
+
+export function explainStartError(
+  error: NodeJS.ErrnoException,
+  program: string,
+  exitCode?: number,
+): Failure {
+  const isMissing = error.code === "ENOENT" && !program.includes("/");
+  const reason = isMissing ? "executable file not found in $PATH" : error.message;
+  return new Failure(`exec: ${quoted(program)}: ${reason}`, exitCode, { cause: error });
 }

@@ -43,7 +43,7 @@ function isNull(descriptor: number): boolean {
 }
 
 /** GNU nohup replaces a terminal's input with a write-only /dev/null, also in a pipeline. */
-const hasNohupInput = (): boolean =>
+export const hasNohupInput = (): boolean =>
   isNull(0) && attempt(() => readSync(0, new Uint8Array(1))) === undefined;
 
 /** The signals that request the end of a command. */

@@ -1,34 +1,32 @@
 // The streams, variables and signals of this process, as a command uses them.
 
 import { fstatSync } from "node:fs";
-import { ExitCode, Failure } from "../../admin/failure.ts";
 import type { Tool } from "../../commandLine/clientLine.ts";
 import type { CommandIo } from "./environment.ts";
 import { stopSignals } from "./hangup.ts";
 import type { LineReader } from "./lineReader.ts";
 import { exactVariables } from "./processInput.ts";
+import { endBySignal, endBySignalAtExit } from "./signalExit.ts";
 import type { StandardOutput } from "./standardOutput.ts";
 import { fitToTerminal } from "./terminalMessage.ts";
 
 /** After a signal, the process waits this long for the reader of its output. */
 const lastOutputMsMax = 1_000;
 
-/** A shell reports the end by a signal as this code plus the signal's number. */
-const signalCodeBase = 128;
-
-function endBySignal(signal: NodeJS.Signals): void {
-  process.kill(process.pid, signal);
-  // The signal does not end the first process of a container.
-  process.exit(signalCodeBase + process.getBuiltinModule("node:os").constants.signals[signal]);
-}
+const isTerminalInput = (): boolean => process.getBuiltinModule("node:tty").isatty(0);
 
 /** Streams are opened when they are first used, since each takes a millisecond. */
 export function processIo(stdout: StandardOutput, tool: Tool = "quorlet"): CommandIo {
   let interruption: AbortController | undefined;
   let lines: LineReader | undefined;
+  /** Defined from when a job is prepared until it starts. */
+  let jobDescriptors: readonly number[] | undefined;
+
   const reader = async (): Promise<LineReader> => {
     const { LineReader } = await import("./lineReader.ts");
-    lines ??= new LineReader(process.stdin);
+    const { readUnbuffered } = await import("./inheritance.ts");
+    const isShared = jobDescriptors !== undefined && !isTerminalInput();
+    lines ??= new LineReader(isShared ? readUnbuffered() : process.stdin);
     return lines;
   };
 
@@ -62,11 +60,11 @@ export function processIo(stdout: StandardOutput, tool: Tool = "quorlet"): Comma
     promptSecret: async (prompt) => {
       const input = await reader();
       const showPrompt = (): void => stdout.write(prompt);
-      const { stdin } = process;
+      const isTyped = isTerminalInput();
 
-      if (!stdin.isTTY) showPrompt();
-      const typed = stdin.isTTY
-        ? await input.secret(stdin, showPrompt)
+      if (!isTyped) showPrompt();
+      const typed = isTyped
+        ? await input.secret(process.stdin, showPrompt)
         : (await input.next())?.replace(/\r?\n$/, "");
       stdout.write("\n");
       return typed;
@@ -85,21 +83,36 @@ export function processIo(stdout: StandardOutput, tool: Tool = "quorlet"): Comma
         stdin.pause();
       };
     },
-    execute: async (command, variables, stop, isSupervised) => {
-      const { execute } = await import("./execute.ts");
-      if (isSupervised && interruption?.signal.aborted) {
-        throw new Failure("interrupted", ExitCode.interrupted);
+    prepareJob: async () => {
+      const { listInheritedDescriptors } = await import("./inheritance.ts");
+      jobDescriptors = listInheritedDescriptors();
+    },
+    execute: async (command, variables, stop, job) => {
+      const environment = { ...exactVariables(), ...variables };
+      if (job === undefined) {
+        const { execute } = await import("./execute.ts");
+        return await execute(command, { environment, stop });
       }
 
-      const environment = { ...exactVariables(), ...variables };
-      const supervisedBy = isSupervised ? variables : undefined;
-      await execute(command, { environment, stop, supervisedBy });
+      const { runJob } = await import("./job.ts");
+      interruption?.signal.throwIfAborted();
+      // The stream that has read a password would take what is typed for the job.
+      if (lines !== undefined && isTerminalInput()) process.stdin.destroy();
+
+      const descriptors = jobDescriptors ?? [];
+      jobDescriptors = undefined;
+      await runJob(command, { ...job, environment, variables, descriptors, stop });
     },
     interrupted: () => {
       if (interruption === undefined) {
         const abort = new AbortController();
         interruption = abort;
-        for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => abort.abort());
+        for (const signal of ["SIGINT", "SIGTERM"] as const) {
+          process.on(signal, () => {
+            const precedesJob = jobDescriptors !== undefined && !abort.signal.aborted;
+            abort.abort(precedesJob ? endBySignalAtExit(signal) : undefined);
+          });
+        }
       }
       return interruption.signal;
     },

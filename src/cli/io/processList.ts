@@ -33,6 +33,9 @@ export function listProcesses(): readonly ListedProcess[] {
 export const findProcess = (pid: number): ListedProcess | undefined =>
   hasProc() ? readStat(pid) : listFromPs().find((listed) => listed.pid === pid);
 
+/** Returns the session of this process, which only /proc provides. */
+export const findSessionId = (): number | undefined => readStat(process.pid)?.sessionId;
+
 /** @returns the NAME=VALUE entries of its start, in Latin-1; none if they cannot be read. */
 export const readVariables = (pid: number): readonly string[] =>
   attempt(() => readFileSync(`/proc/${pid}/environ`, "latin1").split("\0")) ?? [];

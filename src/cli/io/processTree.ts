@@ -8,9 +8,9 @@ import { type ListedProcess, listProcesses } from "./processList.ts";
 /** Limits the wait for processes to be suspended. */
 const waitMsMax = 2_000;
 
-/** Sends SIGTERM, to parents first. Without /proc and ps, only the process itself receives it. */
-export function terminateTree(rootPid: number, list = listProcesses): void {
-  const tree = suspendTree(rootPid, list);
+/** Sends SIGTERM, to parents first. Without /proc and ps, only the roots receive it. */
+export function terminateTrees(rootPids: readonly number[], list = listProcesses): void {
+  const tree = suspendTrees(rootPids, list);
   for (const pid of tree) sendSignal(pid, "SIGTERM");
   // Children continue first, or a shell would take its suspended job for finished.
   for (const pid of tree.toReversed()) sendSignal(pid, "SIGCONT");
@@ -21,11 +21,14 @@ export function terminateTree(rootPid: number, list = listProcesses): void {
  * notice that its children are suspended.
  * @returns the processes, parents first.
  */
-function suspendTree(rootPid: number, list: () => readonly ListedProcess[]): readonly number[] {
+function suspendTrees(
+  rootPids: readonly number[],
+  list: () => readonly ListedProcess[],
+): readonly number[] {
   const deadlineMs = performance.now() + waitMsMax;
   const tree = new Set<number>();
 
-  for (let generation = [rootPid]; generation.length > 0;) {
+  for (let generation = rootPids; generation.length > 0;) {
     for (const pid of generation) tree.add(pid);
     const signalled = new Set(generation.filter((pid) => sendSignal(pid, "SIGSTOP")));
 

@@ -4,7 +4,11 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { attempt } from "../../base/attempt.ts";
 
-export const witnessedSignals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
+const witnessedSignals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
+export type StopSignal = (typeof witnessedSignals)[number];
+
+export const isStopSignal = (signal: NodeJS.Signals | null): signal is StopSignal =>
+  witnessedSignals.some((one) => one === signal);
 
 /** A terminal and timeout signal the process group, and systemd signals all processes. */
 export type Recipients = "self" | "group" | "all";
@@ -70,7 +74,7 @@ class Witness {
 
     child.on("error", () => this.#wasSignalled.resolve(false));
     child.on("exit", (_code, signal) => {
-      const isWitnessed = witnessedSignals.some((one) => one === signal);
+      const isWitnessed = isStopSignal(signal);
       // This process outlives other signals, such as the SIGUSR1 that rotates a program's logs.
       if (signal !== null && !isWitnessed && !this.#isEnding) this.#child = this.#start(detached);
       else this.#wasSignalled.resolve(isWitnessed);

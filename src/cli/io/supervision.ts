@@ -1,18 +1,46 @@
-// Stops a program as if the signal for this process had been sent to the program instead, and then
-// waits for all of its processes. A second signal often means to give up at once, so a process that
-// has received the signal from its sender gets no other.
+// Keeps the job of `lock` from running without its lock: this process outlives the signals that the
+// job may survive, passes on those that ask it to stop, and then waits for all of its processes.
 
 import type { ChildProcess } from "node:child_process";
-import { constants } from "node:os";
 import { setImmediate as afterTurn, setTimeout as sleep } from "node:timers/promises";
+import { Failure } from "../../admin/failure.ts";
 import { stringToBytes } from "../../admin/text/byteStrings.ts";
 import { toLatin1 } from "../../base/bytes.ts";
 import { ignoresHangup } from "./hangup.ts";
-import { findProcess, type ListedProcess, listProcesses, readVariables } from "./processList.ts";
-import { sendSignal, terminateTree } from "./processTree.ts";
-import { type Recipients, SignalWitnesses, witnessedSignals } from "./signalWitnesses.ts";
+import { JobGuard } from "./jobGuard.ts";
+import { identityOf, type JobMarks, JobProcesses } from "./jobProcesses.ts";
+import { findProcess, findSessionId, type ListedProcess, listProcesses } from "./processList.ts";
+import { sendSignal } from "./processTree.ts";
+import { decideSignal } from "./signalDecision.ts";
+import { endBySignalAtExit } from "./signalExit.ts";
+import {
+  isStopSignal,
+  type Recipients,
+  SignalWitnesses,
+  type StopSignal,
+} from "./signalWitnesses.ts";
 
-type StopSignal = (typeof witnessedSignals)[number];
+/**
+ * The signals that would end this process. Node.js ignores SIGPIPE and SIGXFSZ, and cannot catch
+ * real-time signals. After a fault such as SIGSEGV, a listener would repeat the instruction for ever.
+ */
+const caughtSignals: readonly NodeJS.Signals[] = [
+  "SIGHUP",
+  "SIGINT",
+  "SIGQUIT",
+  "SIGABRT",
+  "SIGUSR1",
+  "SIGUSR2",
+  "SIGALRM",
+  "SIGTERM",
+  "SIGSTKFLT",
+  "SIGXCPU",
+  "SIGVTALRM",
+  "SIGPROF",
+  "SIGIO",
+  "SIGPWR",
+  "SIGSYS",
+];
 
 /** A sender that signals one process after another has finished within this time. */
 const senderMsMax = 250;
@@ -27,124 +55,140 @@ const initPid = 1;
 export interface SupervisionOptions {
   /** Variables that only this program and its descendants have. */
   readonly variables: Readonly<Record<string, string>>;
-  /** Sends SIGTERM to the remaining processes, and ends the wait for them. */
+  /** That of the lock, in seconds. */
+  readonly ttl: number;
+  /** Sends SIGTERM to the job's processes, of which only the first is then awaited. */
   readonly stop?: AbortSignal | undefined;
 }
 
-/** A later process can have the same PID. */
-const identityOf = ({ pid, start }: ListedProcess): string => `${pid} ${start}`;
-
 export class Supervision {
-  readonly #child: ChildProcess;
+  readonly #marks: JobMarks;
   readonly #stop: AbortSignal | undefined;
-  readonly #variables: readonly string[];
-  readonly #childStart: number;
+  readonly #guard: JobGuard;
   readonly #ignoresHangup = ignoresHangup();
 
-  #witnesses = new SignalWitnesses();
+  #child: ChildProcess | undefined;
+  #processes: JobProcesses;
+  #witnesses: SignalWitnesses | undefined;
+
+  readonly #received = new Set<NodeJS.Signals>();
   /** Each kind of signal is passed on once. */
   readonly #handled = new Set<StopSignal>();
   /** The latest decision about a signal, and the recipients that it waits for. */
   #decision: Promise<void> | undefined;
   #recipients: Promise<Recipients> | undefined;
-
-  /** The identities of the program's processes when they were last listed. */
-  #known: ReadonlySet<string> = new Set();
-  /** Whether the sender of the last signal has reached a process, or else the one that started it. */
   #hasReceived: (listed: ListedProcess) => boolean = () => false;
 
-  /** Must be called in the turn in which the child is spawned. */
-  constructor(child: ChildProcess, { variables, stop }: SupervisionOptions) {
-    this.#child = child;
+  /** The listeners remain, so that no signal prevents the release of the lock either. */
+  constructor({ variables, ttl, stop }: SupervisionOptions) {
+    const entries = Object.entries(variables).map(([name, value]) => `${name}=${value}`);
+    this.#marks = {
+      variables: entries.map((entry) => toLatin1(stringToBytes(entry))),
+      sessionId: findSessionId(),
+    };
     this.#stop = stop;
-    this.#variables = Object.entries(variables).map(([name, value]) =>
-      toLatin1(stringToBytes(`${name}=${value}`)),
-    );
-    this.#childStart = findProcess(child.pid ?? 0)?.start ?? Number.POSITIVE_INFINITY;
-    for (const signal of witnessedSignals) process.on(signal, this.#onSignal);
+    this.#guard = new JobGuard(this.#marks, ttl);
+    this.#processes = new JobProcesses(this.#marks, undefined);
+    for (const signal of caughtSignals) process.on(signal, () => this.#onSignal(signal));
+  }
+
+  /** Must be called in the turn in which this was created and the child was spawned. */
+  watch(child: ChildProcess): void {
+    if (child.pid === undefined) return;
+
+    const first = { pid: child.pid, start: findProcess(child.pid)?.start };
+    this.#guard.watch(first);
+    this.#child = child;
+    this.#processes = new JobProcesses(this.#marks, first);
+    // An earlier witness could receive a signal that the child has missed.
+    this.#witnesses = new SignalWitnesses();
+    this.#stop?.addEventListener("abort", this.#onStop);
   }
 
   /** Call it when the child has exited. After a signal, it waits for the other processes. */
   async finish(): Promise<void> {
     // The child's exit can be reported before the signal that has caused it.
     await afterTurn();
-    const { signalCode } = this.#child;
-    if (witnessedSignals.some((signal) => signal === signalCode)) await sleep(senderMsMax);
+    const signal = this.#child?.signalCode ?? undefined;
+    if (signal !== undefined && caughtSignals.includes(signal)) await sleep(senderMsMax);
     await this.#decision;
-    if (this.#handled.size > 0) await this.#waitForRemaining();
+    if (signal !== undefined || this.#handled.size > 0) await this.#waitForRemaining();
 
-    for (const signal of witnessedSignals) process.off(signal, this.#onSignal);
-    await this.#decision;
-    await this.#witnesses[Symbol.asyncDispose]();
+    const witnesses = this.#witnesses;
+    this.#witnesses = undefined;
+    this.#stop?.removeEventListener("abort", this.#onStop);
+    const [hasGuardActed] = await Promise.all([
+      this.#guard.dismiss(),
+      witnesses?.[Symbol.asyncDispose](),
+    ]);
+
+    if (hasGuardActed) throw new Failure("the command was stopped, since lock was suspended");
+    if (signal !== undefined && this.#received.has(signal)) throw endBySignalAtExit(signal);
   }
 
-  readonly #onSignal = (signal: StopSignal): void => {
-    // The sender may end a parent, after which its children are harder to find.
-    this.#listOwn(listProcesses());
-    this.#recipients ??= this.#findRecipients();
-    this.#decision = this.#recipients.then((recipients) => this.#passOn(signal, recipients));
+  readonly #onStop = async (): Promise<void> => {
+    const hasGuardActed = await this.#guard.dismiss();
+    if (!hasGuardActed) this.#processes.terminate();
   };
+
+  #onSignal(signal: NodeJS.Signals): void {
+    this.#received.add(signal);
+    if (!isStopSignal(signal) || this.#witnesses === undefined) return;
+
+    // The sender may end a parent, after which its children are harder to find.
+    this.#processes.findRoots();
+    this.#recipients ??= this.#findRecipients();
+    this.#decision = this.#recipients.then((recipients) => this.#handle(signal, recipients));
+  }
 
   async #findRecipients(): Promise<Recipients> {
     await sleep(senderMsMax);
-    const witnesses = this.#witnesses;
-    this.#witnesses = new SignalWitnesses();
     this.#recipients = undefined;
+    const witnesses = this.#witnesses;
+    if (witnesses === undefined) return "self";
+
+    this.#witnesses = new SignalWitnesses();
     return await witnesses.findRecipients();
   }
 
-  #passOn(signal: StopSignal, recipients: Recipients): void {
-    const isIgnored = signal === "SIGHUP" && this.#ignoresHangup;
-    const isRepeated = this.#handled.has(signal);
-    if (recipients === "self" && (isIgnored || isRepeated)) return;
-
+  #handle(signal: StopSignal, recipients: Recipients): void {
     const all = listProcesses();
-    const signalBit = 1 << (constants.signals[signal] - 1);
-    const ignores = ({ ignoredSignals }: ListedProcess): boolean =>
-      (ignoredSignals & signalBit) !== 0;
-
-    // A program under nohup continues, and may later start processes that are to outlive it.
-    const child = all.find(({ pid }) => pid === this.#child.pid && this.#isChildAlive());
-    if (child !== undefined && ignores(child)) return;
-    this.#handled.add(signal);
-
+    const isChildAlive = this.#child?.exitCode === null && this.#child.signalCode === null;
+    const childPid = isChildAlive ? this.#child?.pid : undefined;
     const ownGroupId = all.find(({ pid }) => pid === process.pid)?.groupId;
-    const isReached = (groupId: number | undefined): boolean =>
-      recipients === "all" || (recipients === "group" && groupId === ownGroupId);
+    const { action, hasReceived } = decideSignal({
+      signal,
+      recipients,
+      isRepeated: this.#handled.has(signal),
+      ignoresHangup: this.#ignoresHangup,
+      ownGroupId,
+      child: all.find(({ pid }) => pid === childPid),
+    });
+    if (action === "ignore") return;
 
-    // A shell starts background commands with SIGINT ignored.
-    this.#hasReceived = (listed) => isReached(listed.groupId) && !ignores(listed);
-
+    this.#handled.add(signal);
+    this.#hasReceived = hasReceived;
     // This finds the children of an ended parent even if their variables are unknown.
     const isOrphan = ({ pid, parentPid, groupId }: ListedProcess): boolean =>
-      parentPid === initPid && groupId === ownGroupId && !this.#witnesses.has(pid);
-    this.#listOwn(all, recipients === "self" ? undefined : isOrphan);
+      parentPid === initPid && groupId === ownGroupId && !this.#witnesses?.has(pid);
+    this.#processes.findRoots(all, recipients === "self" ? undefined : isOrphan);
 
-    if (isIgnored || isRepeated || isReached(child?.groupId)) return;
     // If the method kill is not permitted, it reports that as a failure of the child.
-    if (this.#child.pid !== undefined && this.#isChildAlive()) sendSignal(this.#child.pid, signal);
-  }
-
-  #isChildAlive(): boolean {
-    return this.#child.exitCode === null && this.#child.signalCode === null;
+    if (action === "passOn" && childPid !== undefined) sendSignal(childPid, signal);
   }
 
   /** A shell that is ended by a signal leaves its current command running. */
   async #waitForRemaining(): Promise<void> {
-    const delayMs = this.#child.signalCode === null ? passedOnMsMax : 0;
+    const delayMs = this.#child?.signalCode === null ? passedOnMsMax : 0;
     const signalAtMs = performance.now() + delayMs;
     const signalled = new Set<string>();
 
-    for (;;) {
-      const roots = selectRoots(this.#listOwn(listProcesses()));
+    while (!this.#stop?.aborted) {
+      const roots = this.#processes.findRoots();
       if (roots.length === 0) return;
-      if (this.#stop?.aborted) {
-        for (const { pid } of roots) terminateTree(pid);
-        return;
-      }
 
-      for (const root of roots) {
-        if (performance.now() < signalAtMs) break;
+      const isDue = this.#handled.size > 0 && performance.now() >= signalAtMs;
+      for (const root of isDue ? roots : []) {
         if (this.#hasReceived(root) || signalled.has(identityOf(root))) continue;
         signalled.add(identityOf(root));
         sendSignal(root.pid, "SIGTERM");
@@ -152,42 +196,4 @@ export class Supervision {
       await sleep(pollMs);
     }
   }
-
-  /** Selects the living processes of the program, and remembers them. */
-  #listOwn(
-    all: readonly ListedProcess[],
-    isOrphan: (listed: ListedProcess) => boolean = () => false,
-  ): readonly ListedProcess[] {
-    const sessionId = all.find(({ pid }) => pid === process.pid)?.sessionId;
-    const isOwn = (listed: ListedProcess): boolean => {
-      if (listed.pid === this.#child.pid && this.#isChildAlive()) return true;
-      if (this.#known.has(identityOf(listed))) return true;
-      if (listed.pid === process.pid || listed.start < this.#childStart) return false;
-      // A daemon starts its own session.
-      const mayBeOwn = sessionId !== undefined && listed.sessionId === sessionId;
-      return (mayBeOwn && this.#hasVariables(listed)) || isOrphan(listed);
-    };
-
-    const children = Map.groupBy(all, ({ parentPid }) => parentPid);
-    const own = new Set(all.filter(isOwn));
-    for (const { pid } of own) {
-      for (const child of children.get(pid) ?? []) own.add(child);
-    }
-
-    // Zombies remain for ever if this is the first process of a container.
-    const living = [...own].filter(({ isZombie }) => !isZombie);
-    this.#known = new Set(living.map(identityOf));
-    return living;
-  }
-
-  #hasVariables({ pid }: ListedProcess): boolean {
-    const entries = readVariables(pid);
-    return this.#variables.every((entry) => entries.includes(entry));
-  }
-}
-
-/** Selects the processes whose parents are not in the list. */
-function selectRoots(processes: readonly ListedProcess[]): readonly ListedProcess[] {
-  const pids = new Set(processes.map(({ pid }) => pid));
-  return processes.filter(({ parentPid }) => !pids.has(parentPid));
 }

@@ -217,12 +217,12 @@ function createCall(line: ParsedLine, context: Context): Omit<Call, "flags"> {
     line,
     words: line.words,
     io,
-    execute: (program, variables, stop, isSupervised) =>
+    execute: (program, variables, stop, job) =>
       io.execute(
         program,
         { ...variables, ...(namesTarget(line.given) && withoutHostMember) },
         stop,
-        isSupervised,
+        job,
       ),
     globals: settings,
     memberDirectory,
