@@ -165,6 +165,15 @@ const rows: readonly Row[] = [
     status: 0,
   },
   {
+    title: "a job whose output includes errors",
+    caller: 'exec "$@" 2>&1',
+    job: waits,
+    signals: ["SIGHUP"],
+    to: "the group",
+    output: "",
+    status: "SIGHUP",
+  },
+  {
     title: "piped input",
     caller: 'printf "a\\nb\\n" | "$@"',
     job: "cat",

@@ -89,7 +89,11 @@ export class Supervision {
     this.#stop = stop;
     this.#guard = new JobGuard(this.#marks, ttl);
     this.#processes = new JobProcesses(this.#marks, undefined);
+
+    // A warning would open the stream for errors, which makes the job's pipe non-blocking.
+    const hangupListeners = process.listeners("SIGHUP");
     for (const signal of caughtSignals) process.on(signal, () => this.#onSignal(signal));
+    for (const listener of hangupListeners) process.off("SIGHUP", listener);
   }
 
   /** Must be called in the turn in which this was created and the child was spawned. */
