@@ -121,9 +121,9 @@ test("a signal that the command ignores stops nothing", { skip: noProc }, async 
   // The command ends when lock has replaced its witnesses, which it does for each signal.
   const script = `trap '' HUP
     children() { grep -ls "^PPid:.$PPID$" /proc/[0-9]*/status; }
-    until [ "$(children | wc -l)" = 4 ]; do sleep 0.05; done
+    until [ "$(children | wc -l)" = 3 ]; do sleep 0.05; done
     before=$(children); kill -HUP 0
-    until [ "$(children | grep -cxF "$before")" = 2 ]; do sleep 0.05; done
+    until [ "$(children | grep -cxF "$before")" = 1 ]; do sleep 0.05; done
     sleep 600 >/dev/null & echo $!`;
   const args = [serverEntry, "lock", "ignored", ...where, "--", "bash", "-c", script];
   const lock = spawn(process.execPath, args, {
@@ -139,9 +139,9 @@ test("a signal that the command ignores stops nothing", { skip: noProc }, async 
 });
 
 test("lock leaves no child for another to reap", { skip: noProc }, async () => {
-  // The others are the guard and the two witnesses.
+  // The others are the guard and the witness.
   const script = `children() { grep -ls "^PPid:.$PPID$" /proc/[0-9]*/status; }
-    until [ "$(children | wc -l)" = 4 ]; do sleep 0.05; done
+    until [ "$(children | wc -l)" = 3 ]; do sleep 0.05; done
     children | cut -d/ -f3`;
   const args = [serverEntry, "lock", "reaping", ...where, "--", "sh", "-c", script];
   const lock = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "ignore"] });
@@ -149,7 +149,7 @@ test("lock leaves no child for another to reap", { skip: noProc }, async () => {
   const [output] = await Promise.all([text(lock.stdout), once(lock, "exit")]);
 
   const children = output.trim().split("\n").map(Number);
-  assert.deepEqual(children.map(findProcess), [undefined, undefined, undefined, undefined]);
+  assert.deepEqual(children.map(findProcess), [undefined, undefined, undefined]);
 });
 
 test("a command is awaited although cat cannot be started", { skip: noProc }, async () => {

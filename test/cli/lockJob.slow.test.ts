@@ -300,6 +300,14 @@ const busyJob = `export daemon=$(setsid --fork sh -c 'echo $$; exec sleep 600 >&
 
 const endings = {
   "SIGKILL to lock": (pid: number) => process.kill(pid, "SIGKILL"),
+  "SIGKILL to lock, after SIGTERM to its guard": async (pid: number) => {
+    const findGuard = () =>
+      listProcesses().find((one) => one.parentPid === pid && one.sessionId === one.pid)?.pid;
+    const guardPid = findGuard() ?? assert.fail("lock has no guard");
+    process.kill(guardPid);
+    await retryTransient(() => assert.notEqual(findGuard() ?? guardPid, guardPid), "a new guard");
+    process.kill(pid, "SIGKILL");
+  },
   "SIGKILL to the group": (pid: number) => process.kill(-pid, "SIGKILL"),
   "the loss of the lock": (_pid: number, name: string) => client.delete({ prefix: `${name}/` }),
 };
@@ -332,9 +340,9 @@ test("the job of a suspended lock gets one SIGTERM, and lock then fails", async 
     "the lock expires",
   );
   process.kill(caller.pid, "SIGCONT");
-  // The job and the two witnesses remain when lock has noticed the guard's exit.
+  // The job and the witness remain when lock has noticed the guard's exit.
   const listChildren = () => listProcesses().filter(({ parentPid }) => parentPid === caller.pid);
-  await retryTransient(async () => assert.equal(listChildren().length, 3), "lock continues");
+  await retryTransient(async () => assert.equal(listChildren().length, 2), "lock continues");
 
   caller.endInput();
   assert.deepEqual(await caller.finish(), { output: "", status: 1 });

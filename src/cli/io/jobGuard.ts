@@ -1,9 +1,9 @@
 // Stops the job of `lock` when `lock` cannot, because it was killed or stays suspended. An idle
 // shell in a session of its own notices that, and only then starts Quorlet to find the processes.
+// It is also the witness of signals outside the process group (signalWitnesses.ts).
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync } from "node:fs";
-import { attempt } from "../../base/attempt.ts";
 import { isExecutable } from "../../base/executable.ts";
 import { type FirstProcess, type JobMarks, JobProcesses } from "./jobProcesses.ts";
 
@@ -19,8 +19,7 @@ const suspendedChecksMax = 12;
  * ends when `lock` does. A shell whose `read` has no timeout, such as dash, notices only that.
  * The parameters are variables, so that `pkill -f quorlet` does not match the guard.
  */
-const script = `trap '' HUP INT QUIT TERM USR1 USR2 ALRM
-read -r pid start
+const script = `read -r pid start
 checks=0
 while [ $checks -lt ${suspendedChecksMax} ]; do
   read -r -t "$PERIOD" line && exit 1
@@ -30,51 +29,27 @@ while [ $checks -lt ${suspendedChecksMax} ]; do
 done
 "$PROGRAM" \${MAIN:+"$MAIN"} __stop-job "$MARKS" $pid $start || kill $pid`;
 
-export class JobGuard {
-  readonly #shell: ChildProcess | undefined;
-  readonly #hasActed = Promise.withResolvers<boolean>();
+/**
+ * The guard exits with 0 if it has stopped the job.
+ * @param ttl that of the lock, in seconds.
+ */
+export function spawnGuard(marks: JobMarks, ttl: number): ChildProcess {
+  const env = {
+    PATH: process.env.PATH,
+    LD_LIBRARY_PATH: process.env.LD_LIBRARY_PATH,
+    PROGRAM: process.execPath,
+    MAIN: isExecutable() ? "" : process.argv[1],
+    MARKS: JSON.stringify(marks),
+    PERIOD: (ttl / checksPerTtl).toFixed(2),
+  };
+  const shell = existsSync("/bin/bash") ? "/bin/bash" : "/bin/sh";
+  // Under the name sh, bash reads no startup files.
+  const options = { argv0: "sh", cwd: "/", env, detached: true };
+  return spawn(shell, ["-c", script], { ...options, stdio: ["pipe", "ignore", "ignore"] });
+}
 
-  /**
-   * Call it before the job starts. Without a shell, the guard does nothing.
-   * @param ttl that of the lock, in seconds.
-   */
-  constructor(marks: JobMarks, ttl: number) {
-    const env = {
-      PATH: process.env.PATH,
-      LD_LIBRARY_PATH: process.env.LD_LIBRARY_PATH,
-      PROGRAM: process.execPath,
-      MAIN: isExecutable() ? "" : process.argv[1],
-      MARKS: JSON.stringify(marks),
-      PERIOD: (ttl / checksPerTtl).toFixed(2),
-    };
-    const file = existsSync("/bin/bash") ? "/bin/bash" : "/bin/sh";
-    // Under the name sh, bash reads no startup files.
-    const options = { argv0: "sh", cwd: "/", env, detached: true };
-    this.#shell = attempt(() =>
-      spawn(file, ["-c", script], { ...options, stdio: ["pipe", "ignore", "ignore"] }),
-    );
-
-    if (this.#shell === undefined) this.#hasActed.resolve(false);
-    this.#shell?.on("error", () => this.#hasActed.resolve(false));
-    this.#shell?.on("exit", (code) => this.#hasActed.resolve(code === 0));
-    // A guard that has acted no longer reads.
-    this.#shell?.stdin?.on("error", () => {});
-  }
-
-  watch({ pid, start }: FirstProcess): void {
-    this.#shell?.stdin?.write(`${pid} ${start ?? ""}\n`);
-  }
-
-  /**
-   * Waits for its exit, because the first process of many containers reaps no orphans.
-   * @returns whether it has stopped the job.
-   */
-  async dismiss(): Promise<boolean> {
-    // The first read may still be waiting, and one that times out can lose a line.
-    this.#shell?.stdin?.end("\n\n\n");
-    if (this.#shell?.pid !== undefined) this.#shell.kill("SIGCONT");
-    return await this.#hasActed.promise;
-  }
+export function announceJob(guard: ChildProcess | undefined, { pid, start }: FirstProcess): void {
+  guard?.stdin?.write(`${pid} ${start ?? ""}\n`);
 }
 
 /** Runs in the process that the guard starts. */

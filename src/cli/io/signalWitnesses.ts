@@ -4,81 +4,63 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { attempt } from "../../base/attempt.ts";
 
-const witnessedSignals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
-export type StopSignal = (typeof witnessedSignals)[number];
+const stopSignals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
+export type StopSignal = (typeof stopSignals)[number];
 
 export const isStopSignal = (signal: NodeJS.Signals | null): signal is StopSignal =>
-  witnessedSignals.some((one) => one === signal);
+  stopSignals.some((one) => one === signal);
 
 /** A terminal and timeout signal the process group, and systemd signals all processes. */
 export type Recipients = "self" | "group" | "all";
 
-export class SignalWitnesses implements AsyncDisposable {
-  readonly #inGroup = new Witness({ detached: false });
-  readonly #outsideGroup = new Witness({ detached: true });
+/** The guard's first read may still be waiting, and one that times out can lose a line. */
+const dismissal = "\n\n\n";
 
-  /** Ends the witnesses. Without the program cat, the result is always "self". */
-  async findRecipients(): Promise<Recipients> {
-    const [isForGroup, isForAll] = await Promise.all([
-      this.#inGroup.wasSignalled(),
-      this.#outsideGroup.wasSignalled(),
-    ]);
-    if (!isForGroup) return "self";
-    return isForAll ? "all" : "group";
-  }
+/** It ends with its input, also if this process is killed. */
+export const spawnInGroup = (): ChildProcess =>
+  spawn("cat", { stdio: ["pipe", "ignore", "ignore"] });
 
-  has(pid: number): boolean {
-    return pid === this.#inGroup.pid || pid === this.#outsideGroup.pid;
-  }
-
-  /** Waits for their exit, because the first process of many containers reaps no orphans. */
-  async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all([this.#inGroup.kill(), this.#outsideGroup.kill()]);
-  }
+/** Dismisses the witnesses. Without the program cat, the result is always "self". */
+export async function findRecipients(inGroup: Witness, outside: Witness): Promise<Recipients> {
+  await Promise.all([inGroup.dismiss(), outside.dismiss()]);
+  if (!inGroup.wasSignalled) return "self";
+  return outside.wasSignalled ? "all" : "group";
 }
 
-class Witness {
-  readonly #wasSignalled = Promise.withResolvers<boolean>();
-  #child: ChildProcess | undefined;
-  #isEnding = false;
+export class Witness {
+  /** Final once it is dismissed. A signal that is still pending precedes the dismissal. */
+  wasSignalled = false;
+  child: ChildProcess | undefined;
 
-  constructor({ detached }: { readonly detached: boolean }) {
-    this.#child = this.#start(detached);
+  readonly #spawnChild: () => ChildProcess;
+  readonly #ended = Promise.withResolvers<void>();
+  #isDismissed = false;
+
+  constructor(spawnChild: () => ChildProcess) {
+    this.#spawnChild = spawnChild;
+    this.#start();
   }
 
-  get pid(): number | undefined {
-    return this.#child?.pid;
+  /** Waits for its exit, because the first process of many containers reaps no orphans. */
+  async dismiss(): Promise<void> {
+    this.#isDismissed = true;
+    this.child?.stdin?.end(dismissal);
+    // A process that could not be started has no ID, and the signal would go to our own group.
+    if (this.child?.pid !== undefined) this.child.kill("SIGCONT");
+    await this.#ended.promise;
   }
 
-  /** On a busy host, the signal may still be pending, but it precedes the end of the input. */
-  async wasSignalled(): Promise<boolean> {
-    this.#isEnding = true;
-    this.#child?.stdin?.destroy();
-    return await this.#wasSignalled.promise;
-  }
-
-  /** Also ends a witness that is suspended. */
-  async kill(): Promise<void> {
-    if (this.pid !== undefined) this.#child?.kill("SIGKILL");
-    await this.wasSignalled();
-  }
-
-  #start(detached: boolean): ChildProcess | undefined {
-    // It ends with its input, also if this process is killed.
-    const child = attempt(() => spawn("cat", { detached, stdio: ["pipe", "ignore", "ignore"] }));
+  #start(): void {
     // Node.js throws some failures of the start, such as ENOMEM, and emits the others.
-    if (child === undefined) {
-      this.#wasSignalled.resolve(false);
-      return undefined;
-    }
+    this.child = attempt(this.#spawnChild);
+    if (this.child === undefined) this.#ended.resolve();
+    this.child?.on("error", () => this.#ended.resolve());
+    this.child?.stdin?.on("error", () => {});
 
-    child.on("error", () => this.#wasSignalled.resolve(false));
-    child.on("exit", (_code, signal) => {
-      const isWitnessed = isStopSignal(signal);
-      // This process outlives other signals, such as the SIGUSR1 that rotates a program's logs.
-      if (signal !== null && !isWitnessed && !this.#isEnding) this.#child = this.#start(detached);
-      else this.#wasSignalled.resolve(isWitnessed);
+    this.child?.on("exit", (_code, signal) => {
+      if (isStopSignal(signal)) this.wasSignalled = true;
+      if (signal !== null && !this.#isDismissed) this.#start();
+      else this.#ended.resolve();
     });
-    return child;
   }
 }

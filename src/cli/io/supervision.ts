@@ -7,17 +7,19 @@ import { Failure } from "../../admin/failure.ts";
 import { stringToBytes } from "../../admin/text/byteStrings.ts";
 import { toLatin1 } from "../../base/bytes.ts";
 import { ignoresHangup } from "./hangup.ts";
-import { JobGuard } from "./jobGuard.ts";
-import { identityOf, type JobMarks, JobProcesses } from "./jobProcesses.ts";
+import { announceJob, spawnGuard } from "./jobGuard.ts";
+import { type FirstProcess, identityOf, type JobMarks, JobProcesses } from "./jobProcesses.ts";
 import { findProcess, findSessionId, type ListedProcess, listProcesses } from "./processList.ts";
 import { sendSignal } from "./processTree.ts";
 import { decideSignal } from "./signalDecision.ts";
 import { endBySignalAtExit } from "./signalExit.ts";
 import {
+  findRecipients,
   isStopSignal,
   type Recipients,
-  SignalWitnesses,
   type StopSignal,
+  spawnInGroup,
+  Witness,
 } from "./signalWitnesses.ts";
 
 /**
@@ -64,12 +66,17 @@ export interface SupervisionOptions {
 export class Supervision {
   readonly #marks: JobMarks;
   readonly #stop: AbortSignal | undefined;
-  readonly #guard: JobGuard;
+  readonly #ttl: number;
   readonly #ignoresHangup = ignoresHangup();
 
   #child: ChildProcess | undefined;
+  #first: FirstProcess | undefined;
   #processes: JobProcesses;
-  #witnesses: SignalWitnesses | undefined;
+
+  /** Both are replaced for each signal. The witness exists only while the job is supervised. */
+  #guard: Witness;
+  #witness: Witness | undefined;
+  #hasGuardActed = false;
 
   readonly #received = new Set<NodeJS.Signals>();
   /** Each kind of signal is passed on once. */
@@ -87,7 +94,8 @@ export class Supervision {
       sessionId: findSessionId(),
     };
     this.#stop = stop;
-    this.#guard = new JobGuard(this.#marks, ttl);
+    this.#ttl = ttl;
+    this.#guard = new Witness(this.#spawnGuard);
     this.#processes = new JobProcesses(this.#marks, undefined);
 
     // A warning would open the stream for errors, which makes the job's pipe non-blocking.
@@ -100,12 +108,12 @@ export class Supervision {
   watch(child: ChildProcess): void {
     if (child.pid === undefined) return;
 
-    const first = { pid: child.pid, start: findProcess(child.pid)?.start };
-    this.#guard.watch(first);
     this.#child = child;
-    this.#processes = new JobProcesses(this.#marks, first);
+    this.#first = { pid: child.pid, start: findProcess(child.pid)?.start };
+    this.#processes = new JobProcesses(this.#marks, this.#first);
+    announceJob(this.#guard.child, this.#first);
     // An earlier witness could receive a signal that the child has missed.
-    this.#witnesses = new SignalWitnesses();
+    this.#witness = new Witness(spawnInGroup);
     this.#stop?.addEventListener("abort", this.#onStop);
   }
 
@@ -118,26 +126,31 @@ export class Supervision {
     await this.#decision;
     if (signal !== undefined || this.#handled.size > 0) await this.#waitForRemaining();
 
-    const witnesses = this.#witnesses;
-    this.#witnesses = undefined;
+    const witness = this.#witness;
+    this.#witness = undefined;
     this.#stop?.removeEventListener("abort", this.#onStop);
-    const [hasGuardActed] = await Promise.all([
-      this.#guard.dismiss(),
-      witnesses?.[Symbol.asyncDispose](),
-    ]);
+    await Promise.all([this.#guard.dismiss(), witness?.dismiss()]);
 
-    if (hasGuardActed) throw new Failure("the command was stopped, since lock was suspended");
+    if (this.#hasGuardActed) throw new Failure("the command was stopped, since lock was suspended");
     if (signal !== undefined && this.#received.has(signal)) throw endBySignalAtExit(signal);
   }
 
+  readonly #spawnGuard = (): ChildProcess => {
+    const guard = spawnGuard(this.#marks, this.#ttl);
+    if (this.#first !== undefined) announceJob(guard, this.#first);
+    return guard.on("exit", (code) => {
+      if (code === 0) this.#hasGuardActed = true;
+    });
+  };
+
   readonly #onStop = async (): Promise<void> => {
-    const hasGuardActed = await this.#guard.dismiss();
-    if (!hasGuardActed) this.#processes.terminate();
+    await this.#guard.dismiss();
+    if (!this.#hasGuardActed) this.#processes.terminate();
   };
 
   #onSignal(signal: NodeJS.Signals): void {
     this.#received.add(signal);
-    if (!isStopSignal(signal) || this.#witnesses === undefined) return;
+    if (!isStopSignal(signal) || this.#witness === undefined) return;
 
     // The sender may end a parent, after which its children are harder to find.
     this.#processes.findRoots();
@@ -148,11 +161,12 @@ export class Supervision {
   async #findRecipients(): Promise<Recipients> {
     await sleep(senderMsMax);
     this.#recipients = undefined;
-    const witnesses = this.#witnesses;
-    if (witnesses === undefined) return "self";
+    if (this.#witness === undefined) return "self";
 
-    this.#witnesses = new SignalWitnesses();
-    return await witnesses.findRecipients();
+    const recipients = findRecipients(this.#witness, this.#guard);
+    this.#witness = new Witness(spawnInGroup);
+    this.#guard = new Witness(this.#spawnGuard);
+    return await recipients;
   }
 
   #handle(signal: StopSignal, recipients: Recipients): void {
@@ -174,7 +188,7 @@ export class Supervision {
     this.#hasReceived = hasReceived;
     // This finds the children of an ended parent even if their variables are unknown.
     const isOrphan = ({ pid, parentPid, groupId }: ListedProcess): boolean =>
-      parentPid === initPid && groupId === ownGroupId && !this.#witnesses?.has(pid);
+      parentPid === initPid && groupId === ownGroupId && pid !== this.#witness?.child?.pid;
     this.#processes.findRoots(all, recipients === "self" ? undefined : isOrphan);
 
     // If the method kill is not permitted, it reports that as a failure of the child.
