@@ -165,15 +165,6 @@ const rows: readonly Row[] = [
     status: 0,
   },
   {
-    title: "a job whose output includes errors",
-    caller: 'exec "$@" 2>&1',
-    job: waits,
-    signals: ["SIGHUP"],
-    to: "the group",
-    output: "",
-    status: "SIGHUP",
-  },
-  {
     title: "piped input",
     caller: 'printf "a\\nb\\n" | "$@"',
     job: "cat",
@@ -268,6 +259,34 @@ test("the job gets the input after the line with the password", async () => {
   const script = `printf 'secret\\nrest\\n' | "$@"`;
   const caller = new Caller(lockLine("password", "--user=alice"), "cat", script);
   assert.deepEqual(await caller.finish(), { output: "Password: ,rest", status: 0 });
+});
+
+/** Prints the flags of the caller's output, which include O_NONBLOCK. */
+const printFlags = "grep flags /proc/self/fdinfo/1";
+
+test("the output still blocks after lock has closed a socket", async () => {
+  // For each signal, lock replaces two children and their sockets.
+  const job = `trap '' TERM; ${printFlags}
+    children() { grep -ls "^PPid:.$PPID$" /proc/[0-9]*/status; }
+    until [ "$(children | wc -l)" = 3 ]; do sleep 0.05; done
+    before=$(children); kill $PPID
+    until [ "$(children | grep -cxF "$before")" = 1 ]; do sleep 0.05; done
+    ${printFlags}`;
+  const caller = new Caller(lockLine("blocking"), job, 'exec "$@" 2>&1');
+  const flags = await caller.readLine();
+  assert.deepEqual(await caller.finish(), { output: flags, status: 0 });
+});
+
+test("the output still blocks after lock has died of a signal during its wait", async () => {
+  await using _held = await client.lock("given-up");
+  const script = `${printFlags}; "$@" 2>&1 & read line; kill $!; wait $!; echo $?; ${printFlags}`;
+  const caller = new Caller(lockLine("given-up"), "echo job", script);
+  const flags = await caller.readLine();
+  await retryTransient(async () => assert.equal(await countKeys("given-up"), 2), "lock waits");
+
+  caller.endInput();
+
+  assert.deepEqual(await caller.finish(), { output: `143,${flags}`, status: 0 });
 });
 
 test("Ctrl-C during the wait for the lock leaves the queue, and ends the script", async () => {

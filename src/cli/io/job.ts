@@ -36,6 +36,10 @@ export async function runJob(command: readonly string[], options: JobOptions): P
   const length = Math.max(...inherited) + 1;
   const stdio = Array.from({ length }, (_, fd) => (inherited.includes(fd) ? fd : "ignore"));
 
+  // Node.js opens this stream when any socket closes, which makes a shared pipe non-blocking. The
+  // start of a child undoes that, so the stream must be opened first.
+  void process.stderr;
+
   // On Windows, a signal cannot be handled by its recipient.
   const supervision = process.platform === "win32" ? undefined : new Supervision(options);
   try {

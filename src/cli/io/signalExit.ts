@@ -9,6 +9,8 @@ export const exitCodeOf = (signal: NodeJS.Signals): number =>
   signalCodeBase + process.getBuiltinModule("node:os").constants.signals[signal];
 
 export function endBySignal(signal: NodeJS.Signals): void {
+  // Node.js restores the mode of a shared pipe only at a normal exit.
+  for (const stream of [process.stdout, process.stderr]) Object(stream)._handle?.setBlocking(true);
   process.removeAllListeners(signal);
   process.kill(process.pid, signal);
   // The signal does not end the first process of a container.

@@ -97,11 +97,7 @@ export class Supervision {
     this.#ttl = ttl;
     this.#guard = new Witness(this.#spawnGuard);
     this.#processes = new JobProcesses(this.#marks, undefined);
-
-    // A warning would open the stream for errors, which makes the job's pipe non-blocking.
-    const hangupListeners = process.listeners("SIGHUP");
     for (const signal of caughtSignals) process.on(signal, () => this.#onSignal(signal));
-    for (const listener of hangupListeners) process.off("SIGHUP", listener);
   }
 
   /** Must be called in the turn in which this was created and the child was spawned. */
