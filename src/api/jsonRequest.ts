@@ -8,6 +8,7 @@ const errInvalid = (reason: string): EtcdError =>
 
 /** With a longer pattern, Node's search time grows with the pattern's length times the text's. */
 const patternBytesMax = 250;
+const patternsMax = 16;
 /** The limit on bytes outside of strings. Megabytes of brackets would take a second to parse. */
 const syntaxBytesMax = 1_024;
 const quote = 0x22;
@@ -29,16 +30,21 @@ export class JsonRequest {
   }
 
   latin1(name: string): string {
-    const value = this.#fields[name];
-    if (typeof value === "string" && !/[\u0100-\uffff]/.test(value)) return value;
-    throw errInvalid(`${name} must be a latin1 string`);
+    return checkLatin1(name, this.#fields[name]);
   }
 
   /** A text to search for. */
   pattern(name: string): string {
-    const value = this.latin1(name);
-    if (value.length <= patternBytesMax) return value;
-    throw errInvalid(`${name} must have at most ${patternBytesMax} bytes`);
+    return checkPattern(name, this.#fields[name]);
+  }
+
+  /** An optional list of texts to search for. */
+  patterns(name: string): readonly string[] {
+    const values = this.#fields[name] ?? [];
+    if (!Array.isArray(values) || values.length > patternsMax) {
+      throw errInvalid(`${name} must be a list of at most ${patternsMax} strings`);
+    }
+    return values.map((value) => checkPattern(name, value));
   }
 
   natural(name: string): number {
@@ -69,6 +75,17 @@ export class JsonRequest {
     ]);
     return { kind, ...Object.fromEntries(parameters) };
   }
+}
+
+function checkLatin1(name: string, value: unknown): string {
+  if (typeof value === "string" && !/[\u0100-\uffff]/.test(value)) return value;
+  throw errInvalid(`${name} must be a latin1 string`);
+}
+
+function checkPattern(name: string, value: unknown): string {
+  const text = checkLatin1(name, value);
+  if (text.length <= patternBytesMax) return text;
+  throw errInvalid(`${name} must have at most ${patternBytesMax} bytes`);
 }
 
 function hasTooMuchSyntax(json: Uint8Array): boolean {

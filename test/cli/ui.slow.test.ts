@@ -85,6 +85,8 @@ test("calls run as the command's user, and writes require --write", async (t) =>
   assert.equal((await sampleOf(readOnly)).isRoot, true);
   assert.equal((await new Client(readOnly).get("app/a"))?.text(), "1");
   await assert.rejects(new Client(readOnly).put("app/a", "2"), /quorlet ui --write/);
+  await assert.rejects(new Client(readOnly).create("app/b", "2"), /quorlet ui --write/);
+  assert.equal((await new Client(readOnly).queue("app/mail").counts()).waiting, 0);
 });
 
 test("a member without --ui write rejects faults from quorlet ui --write", async (t) => {

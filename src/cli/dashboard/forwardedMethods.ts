@@ -8,6 +8,7 @@ import {
   type UnaryMethod,
 } from "../../api/call.ts";
 import { dashboardPaths } from "../../api/dashboardPaths.ts";
+import { withoutWrites } from "../../api/withoutWrites.ts";
 import { utf8Bytes, utf8Text } from "../../base/bytes.ts";
 import { EtcdError, StatusCode } from "../../base/errors.ts";
 import type { Channel } from "../../client/connection/channel.ts";
@@ -81,12 +82,14 @@ export function forwardedMethods(
       };
     };
 
-  const rejectWrite: UnaryMethod = (call) => call.fail(errReadOnly);
+  const forwardWrite = (path: string): UnaryMethod =>
+    mayWrite ? forwardCall(path) : withoutWrites(path, forwardCall(path), errReadOnly);
+
   const { reads, writes, streams } = dashboardPaths;
   return {
     unary: new Map([
       ...reads.map((path) => [path, forwardCall(path)] as const),
-      ...writes.map((path) => [path, mayWrite ? forwardCall(path) : rejectWrite] as const),
+      ...writes.map((path) => [path, forwardWrite(path)] as const),
       [inspectPath("Hello"), greet],
     ]),
     stream: new Map(streams.map((path) => [path, forwardStream(path)])),

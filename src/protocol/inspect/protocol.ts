@@ -25,7 +25,7 @@ interface Calls {
   /** Lists the newest change first. `from` is a revision, or 0 for the current one. */
   History(request: { key: string; from: number }): Slice<KeyRevision, number>;
   Leases(request: { from: number }): Slice<LeaseEntry, number>;
-  /** Names of locks and elections; they may repeat. */
+  /** Names of locks, elections and semaphores; they may repeat. */
   Queues(request: { from: number }): Slice<string, number>;
   Watchers(request: Nothing): WatcherList;
   /** Starts or prolongs the sampling of requests. The first response takes a second. */
@@ -133,6 +133,8 @@ export interface ListRequest {
 
 export interface SearchRequest {
   readonly text: string;
+  /** A key whose name contains one of these matches too. */
+  readonly otherTexts?: readonly string[];
   readonly inValues: boolean;
   readonly from: string;
   /** Examines only the key `from`. */

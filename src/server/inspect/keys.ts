@@ -44,7 +44,12 @@ export function searchKeys(
   context: QueryContext,
   request: RequestOf<"Search">,
 ): ResponseOf<"Search"> {
-  const { text, inValues, from, withDeleted } = request;
+  const { text, otherTexts = [], inValues, from, withDeleted } = request;
+  const isInName = (key: string): boolean => {
+    if (otherTexts.length > 0) context.budget.onStep(key.length * otherTexts.length);
+    return key.includes(text) || otherTexts.some((other) => key.includes(other));
+  };
+
   const bytes = fromLatin1(text);
   const isInValue = (version: KeyVersion): boolean => {
     const value = rowValue(context.applier.store.read.rowOf(version));
@@ -57,8 +62,8 @@ export function searchKeys(
   const next = walk(context, { from, to }, (key, version) => {
     const matches =
       version === undefined
-        ? withDeleted && key.includes(text)
-        : key.includes(text) || (inValues && isInValue(version));
+        ? withDeleted && isInName(key)
+        : isInName(key) || (inValues && isInValue(version));
     if (matches) items.push(createEntry(context, key, version));
     return true;
   });

@@ -1,13 +1,14 @@
-// Lists leases, and finds the locks and elections for which their keys are queued.
+// Lists leases, and finds the locks, elections and semaphores for which their keys are queued.
 
 import { withPrefix } from "../../base/collections/intervals.ts";
+import { findQueueName } from "../../base/queueKeys.ts";
 import type { LeaseEntry, RequestOf, ResponseOf } from "../../protocol/inspect/protocol.ts";
 import type { GrantedLease } from "../../state/lease/lessor.ts";
 import type { QueryContext } from "./view.ts";
 
 const shownKeysMax = 20;
 const shownBytesMax = 64 << 10;
-/** A lease with more keys is not searched for queues, and only root sees it. */
+/** One call checks so many keys of a lease. Only root sees a lease with more. */
 const checkedKeysMax = 2_048;
 
 /** As in etcd, a user sees a lease only if it may read all of its keys. */
@@ -37,24 +38,35 @@ export function listLeases(
   return { items, next };
 }
 
-/** A place in a queue is a key that ends with the id of its own lease (base/queueKeys.ts). */
+/** The cursor of `listQueues` is the position of a lease, plus this for each of its visited keys. */
+const cursorPerKey = 2 ** 27;
+
 export function listQueues(
   context: QueryContext,
   { from }: RequestOf<"Queues">,
 ): ResponseOf<"Queues"> {
-  const guard = context.access.guard();
+  const { applier, access, budget } = context;
+  const guard = access.guard();
   const names = new Set<string>();
-  const next = walk(context, from, ({ id }, keyCount) => {
-    if (keyCount > checkedKeysMax) return;
+  let keyAt = Math.floor(from / cursorPerKey);
 
-    const ending = `/${id.toString(16)}`;
-    for (const key of context.applier.lessor.listUnsortedKeys(id)) {
-      const name = key.slice(0, -ending.length);
-      if (!key.endsWith(ending) || names.has(name) || guard(withPrefix(`${name}/`))) continue;
+  const position = walk(context, from % cursorPerKey, ({ id }) => {
+    const { count, at } = applier.lessor.listKeysLazily(id);
+    // A large lease takes several calls, so its keys do not delay the member's clients.
+    const end = Math.min(count, keyAt + checkedKeysMax);
+    for (; keyAt < end; keyAt++) {
+      const name = findQueueName(at(keyAt), id);
+      if (name === undefined || names.has(name) || guard(withPrefix(`${name}/`))) continue;
       names.add(name);
-      context.budget.onItem(name.length);
+      budget.onItem(name.length);
     }
+
+    if (keyAt < count) return "unfinished";
+    keyAt = 0;
+    return undefined;
   });
+
+  const next = position === undefined ? undefined : position + keyAt * cursorPerKey;
   return { items: [...names], next };
 }
 
@@ -62,11 +74,11 @@ export function listQueues(
 const usualKeyBytes = 64;
 const visitedPerSkipped = 0.02;
 
-/** @returns the position at which to continue, if the budget ended the walk. */
+/** @returns the position at which to continue, if the budget or `visit` ended the walk. */
 function walk(
   { applier: { lessor }, budget }: QueryContext,
   from: number,
-  visit: (lease: GrantedLease, keyCount: number) => void,
+  visit: (lease: GrantedLease, keyCount: number) => "unfinished" | undefined,
 ): number | undefined {
   let position = -1;
   for (const lease of lessor.all()) {
@@ -79,7 +91,7 @@ function walk(
 
     const keyCount = lessor.keyCountOf(lease.id);
     budget.onStep(keyCount * usualKeyBytes);
-    visit(lease, keyCount);
+    if (visit(lease, keyCount) === "unfinished") return position;
   }
   return undefined;
 }

@@ -4,6 +4,7 @@ import type { MethodTable, StreamMethod, UnaryCall, UnaryMethod } from "../../ap
 import { dashboardPaths } from "../../api/dashboardPaths.ts";
 import { JsonRequest } from "../../api/jsonRequest.ts";
 import type { BoundMethods } from "../../api/methods.ts";
+import { withoutWrites } from "../../api/withoutWrites.ts";
 import { utf8Bytes } from "../../base/bytes.ts";
 import { EtcdError, errCanceled, errNoLeader, StatusCode } from "../../base/errors.ts";
 import type { Transport } from "../../base/transport.ts";
@@ -69,7 +70,7 @@ export function pageMethods(parts: InspectParts): MethodTable {
   const isOffered = ([path]: readonly [string, unknown]): boolean => offeredPaths.has(path);
   const unary = new Map([...[...methods.unary].filter(isOffered), ...own.unary]);
   if (!mayWrite) {
-    for (const path of writes) unary.set(path, (call) => call.fail(errReadOnly));
+    for (const path of writes) unary.set(path, withoutWrites(path, unary.get(path), errReadOnly));
   }
   return { unary, stream: new Map([...[...methods.stream].filter(isOffered), ...own.stream]) };
 }
@@ -148,6 +149,7 @@ function createUnaryMethods(
     queryMethod("Search", (context, request) =>
       searchKeys(context, {
         text: request.pattern("text"),
+        otherTexts: request.patterns("otherTexts"),
         inValues: request.flag("inValues"),
         isSingleKey: request.flag("isSingleKey"),
         from: request.latin1("from"),

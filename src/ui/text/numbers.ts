@@ -20,6 +20,9 @@ export const counted = (count: number, singular: string, plural?: string): strin
 
 /** The time of day, with the date unless that is today. */
 export function clockText(atMs: number): string {
+  // Another program may have written the time.
+  if (Number.isNaN(new Date(atMs).getTime())) return "an invalid time";
+
   const isToday = day.format(atMs) === day.format(Date.now());
   return isToday ? clock.format(atMs) : `${day.format(atMs)}, ${clock.format(atMs)}`;
 }
