@@ -31,7 +31,9 @@ export interface JobCounts {
 
 /** A job in a list. Times are milliseconds since 1970, by the clock of the client that wrote them. */
 export interface JobInfo {
+  /** The name of the job in its queue, as in `job.id`. */
   readonly id: string;
+  /** The number of times that the job has been claimed. */
   readonly attempts: number;
   /** The message of its last failure. */
   readonly error: string | undefined;
@@ -50,7 +52,7 @@ export interface JobListOptions extends WaitOptions {
   /** The maximum number of jobs. Fewer are returned only at the end of the list. Default: 100. */
   readonly limit?: number | undefined;
   /** The last job of the previous page. Default: the list begins with the first job. */
-  readonly after?: (Pick<JobInfo, "id"> & Partial<Pick<JobInfo, "dueMs">>) | undefined;
+  readonly after?: JobInfo | undefined;
   /** Whether to include the values. Default: false. */
   readonly values?: boolean | undefined;
 }
