@@ -146,13 +146,13 @@ export const commandDetails: Readonly<Record<string, readonly Detail[]>> = {
   ],
   init: [
     "The member listens on all interfaces, unless --advertise is a loopback address. With another peer port than 2380, its default name is HOST-PORT. Pass the name of a TCP load balancer in --tls-san. With a --cert-ttl below 28 days, doctor warns before each renewal.",
-    "--production creates the user root without a password, enables authentication, and sets storage-quota to 2GiB, retention to 72h and retention-min to 1h. Each run does only what is missing, and keeps the values of config set and of flags. Before it enables authentication, it names the listed certificates that will lose all access.",
+    "--production creates the user root without a password, enables authentication, and sets storage-quota to 2GiB, retention to 72h and retention-min to 5m. Each run does only what is missing, and keeps the values of config set and of flags. Before it enables authentication, it names the listed certificates that will lose all access.",
   ],
   join: [
     "The flags for the name, addresses and certificates work as in init. If two hosts join with the same name at the same time, one of them leaves again and fails.",
   ],
   increment: [
-    "The amount is 1 unless it is given, and may be negative. A missing key counts as 0. If the result would exceed --max, nothing is written, and the exit status is 7. The output formats json and fields are supported. etcd lacks this command's method.",
+    "The amount is 1 unless it is given, and may be negative. A missing key counts as 0. If the result would exceed --max, the value is kept, and the exit status is 7. With --ttl, a key that has no lease then starts to expire, unless its value is above --max. The output formats json and fields are supported. etcd lacks this command's method.",
   ],
   lock: [
     "As under flock, the command inherits the input and, on Linux, the other open files, and lock exits with its code. If a signal has killed the command, lock waits for its other processes, and releases the lock. It then dies of that signal if it has received it too, and otherwise exits with 128 plus its number. A missing program gives 127, and one that cannot be started 126.",
