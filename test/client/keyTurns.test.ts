@@ -16,6 +16,23 @@ async function hasStarted({ started }: Turn): Promise<boolean> {
   return isStarted;
 }
 
+test("several turns run together, and the others start in their order", async () => {
+  const turns = new KeyTurns();
+  const take = (): Turn => turns.take(key, 2);
+  const all = [take(), take(), take(), take(), take()];
+  const listStarted = (): Promise<boolean[]> => Promise.all(all.map(hasStarted));
+  assert.equal(turns.take(key).started, undefined);
+  assert.deepEqual(await listStarted(), [true, true, false, false, false]);
+
+  all[2]?.end();
+  all[1]?.end();
+  assert.deepEqual(await listStarted(), [true, true, false, true, false]);
+
+  all[3]?.end();
+  assert.deepEqual(await listStarted(), [true, true, false, true, true]);
+  assert.notEqual(take().started, undefined);
+});
+
 test("a turn starts when all earlier ones have ended, in any order", async () => {
   const turns = new KeyTurns();
   const first = turns.take(key);

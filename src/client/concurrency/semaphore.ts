@@ -1,17 +1,18 @@
 // A semaphore in the cluster. Each call has a key under its name, whose value is the limit, and the
 // calls with the oldest keys are the holders.
 //
-// Only the first waiter watches the holders. Every other one watches the key before its own, which
-// a call writes again when it is admitted. A release therefore wakes one waiter, and its admission
-// the next one.
-import { equalBytes, joinBytes, utf8Bytes } from "../../base/bytes.ts";
+// The waiters at the front count the deletions of the keys ahead, so places that become free together
+// are filled together. Every other waiter watches one earlier waiter's key, which a call writes again
+// when it is admitted. The keys of a nested name, such as "up/eu" below "up", do not count.
+import { joinBytes, toLatin1, utf8Bytes } from "../../base/bytes.ts";
 import { errLeaseNotFound, StatusCode } from "../../base/errors.ts";
-import { queueKey, queuePrefix } from "../../base/queueKeys.ts";
+import { countsForSemaphore, queuePrefix, semaphoreKey } from "../../base/queueKeys.ts";
 import { refused } from "../callError.ts";
 import { retryTransient } from "../connection/retry.ts";
 import { requireFunction } from "../helpers/backgroundTask.ts";
+import type { KeyTurns } from "../keyTurns.ts";
 import { type Bytes, quoteKey, type RangeOptions, toOwnBytes } from "../kv/requests.ts";
-import type { KeyValue, RangeResult } from "../kv/results.ts";
+import type { KeyValue } from "../kv/results.ts";
 import { describe } from "../numbers.ts";
 import { rejectUnknownOptions } from "../unknownOptions.ts";
 import type { KeyStore } from "./keyStore.ts";
@@ -30,34 +31,57 @@ import { takeOwnership } from "./ownership.ts";
 import { type QueueEntry, type QueueWait, untilEvent } from "./queue.ts";
 import type { QueueKey } from "./queueKey.ts";
 
+/** Each waiter at the front receives an event for each release, so their number is limited. */
+const frontCountMax = 128;
+/**
+ * So many waiters of one client, or the limit if that is more, have a lease and a key. The requests
+ * of thousands would delay each other, so the others wait in the client.
+ */
+const enteredCountMin = 32;
+const readGrowthFactor = 8;
+
+interface CallsRead {
+  readonly calls: readonly KeyValue[];
+  readonly revision: number;
+  /** Whether the prefix has keys that were not read. */
+  readonly hasMore: boolean;
+}
+
 /** The state of a call's key at one revision. */
 interface Place {
   readonly readRevision: number;
   readonly modRevision: number;
-  /** The older keys, newest first. It has at most one more than the limit. */
+  /** The older keys, newest first. For a waiter behind the front, the oldest may be missing. */
   readonly ahead: readonly KeyValue[];
   /** Whether there are other keys than these. */
   readonly hasMore: boolean;
 }
 
 /**
- * Admits a limited number of holders, in the order of their calls. Each holder has a `Lock`. Every
- * call counts as a holder, even if several share a `lease`. A call fails with FAILED_PRECONDITION
- * if a holder or waiter has another limit.
+ * Admits a limited number of holders, in the order in which their calls enter its queue. A client
+ * has at most `limit` waiting calls there, or 32 if that is more. Its further calls enter in their
+ * order as those leave. Each holder has a `Lock`. Every call counts as a holder, even if several
+ * share a `lease`. A call fails with FAILED_PRECONDITION if a holder or waiter has another limit.
  */
 export class Semaphore {
   readonly #client: KeyStore;
+  readonly #turns: KeyTurns;
   readonly #name: Uint8Array;
+  readonly #prefix: Uint8Array;
   readonly #limit: number;
+  readonly #frontCount: number;
 
   /** @internal */
-  constructor(client: KeyStore, name: Bytes, limit: number) {
+  constructor(client: KeyStore, turns: KeyTurns, name: Bytes, limit: number) {
     if (!Number.isSafeInteger(limit) || limit < 1) {
       throw new RangeError(`limit must be a positive integer; received ${describe(limit)}`);
     }
     this.#client = client;
+    this.#turns = turns;
     this.#name = toOwnBytes(name, "name");
+    this.#prefix = queuePrefix(this.#name);
     this.#limit = limit;
+    this.#frontCount = Math.min(limit, frontCountMax);
   }
 
   /**
@@ -79,7 +103,8 @@ export class Semaphore {
     const call = this.#describeCall("tryAcquire");
 
     return await tryWithQueueEntry(this.#client, call, options, async (key, { signal }) => {
-      if ((await this.#countCalls(signal)) >= this.#limit) throw busy;
+      const { calls } = await this.#readCalls(this.#limit, signal);
+      if (calls.length >= this.#limit) throw busy;
 
       const entry = await key.enter(`${this.#limit}`, signal);
       const place = await this.#readPlace(entry, signal);
@@ -102,22 +127,35 @@ export class Semaphore {
 
   #describeCall(name: string): QueueCall {
     // Calls that share a lease, even in different processes, must have different keys.
-    const createKey = ({ id }: Lease): Uint8Array => {
-      const suffix = Math.floor(Math.random() * Number.MAX_SAFE_INTEGER).toString(16);
-      return joinBytes([queueKey(this.#name, id), utf8Bytes(`-${suffix}`)]);
-    };
+    const createKey = ({ id }: Lease): Uint8Array =>
+      semaphoreKey(this.#name, id, Math.floor(Math.random() * Number.MAX_SAFE_INTEGER));
     return { name, keys: this.#name, createKey };
   }
 
-  #acquire(call: QueueCall, options: LockOptions): Promise<Lock> {
-    return withQueueEntry(this.#client, call, options, async (key, wait) => {
-      // The key of a call with a wrong limit would make the later calls fail too.
-      await this.#countCalls(wait.signal);
+  async #acquire(call: QueueCall, options: LockOptions): Promise<Lock> {
+    // A call with another limit must fail instead of waiting behind these.
+    const turnKey = this.#client.fullKey(joinBytes([this.#prefix, utf8Bytes(`${this.#limit}`)]));
+    const turn = this.#turns.take(turnKey, Math.max(this.#limit, enteredCountMin));
 
-      const entry = await key.enter(`${this.#limit}`, wait.signal);
-      const place = await this.#awaitAdmission({ entry, ...wait });
-      return await this.#admit(key, entry, place, wait.signal);
-    });
+    try {
+      return await withQueueEntry(
+        this.#client,
+        { ...call, turn: turn.started },
+        options,
+        (key, wait) => this.#enter(key, wait),
+      );
+    } finally {
+      turn.end();
+    }
+  }
+
+  async #enter(key: QueueKey, wait: Omit<QueueWait, "entry">): Promise<Lock> {
+    // The key of a call with a wrong limit would make the later calls fail too.
+    await this.#readCalls(1, wait.signal);
+
+    const entry = await key.enter(`${this.#limit}`, wait.signal);
+    const place = await this.#awaitAdmission({ entry, ...wait });
+    return await this.#admit(key, entry, place, wait.signal);
   }
 
   async #awaitAdmission({ entry, signal, onBlocked }: QueueWait): Promise<Place> {
@@ -129,14 +167,20 @@ export class Semaphore {
 
       onBlocked?.(previous.key);
       const from = place.readRevision + 1;
-      if (ahead.length > this.#limit) {
-        await untilEvent(this.#client.watch(previous.key, { from, signal }), () => true);
+      if (ahead.length >= this.#limit + this.#frontCount) {
+        // That call is still waiting, and its admission brings this one to the front.
+        const { key } = ahead[this.#frontCount - 1] ?? previous;
+        await untilEvent(this.#client.watch(key, { from, signal }), () => true);
         continue;
       }
 
-      const prefix = queuePrefix(this.#name);
-      const deletions = this.#client.watch({ prefix }, { from, filters: ["noPut"], signal });
-      await untilEvent(deletions, ({ pair }) => ahead.some(({ key }) => equalBytes(key, pair.key)));
+      const range = { prefix: this.#prefix };
+      const deletions = this.#client.watch(range, { from, filters: ["noPut"], signal });
+      const remaining = new Set(ahead.map(({ key }) => toLatin1(key)));
+      await untilEvent(deletions, ({ pair }) => {
+        remaining.delete(toLatin1(pair.key));
+        return remaining.size < this.#limit;
+      });
     }
   }
 
@@ -151,35 +195,49 @@ export class Semaphore {
     return new Lock(await takeOwnership(this.#client, key, { entry: written, first, signal }));
   }
 
-  /** Counts the holders and waiters, and checks the limit of one. */
-  async #countCalls(signal: AbortSignal): Promise<number> {
-    return (await this.#read({ limit: 1 }, signal)).count;
-  }
-
   /** @throws {EtcdError} if the key no longer exists. */
   async #readPlace(entry: QueueEntry, signal: AbortSignal): Promise<Place> {
     const options: RangeOptions = {
       maxCreateRevision: entry.revision,
       sortBy: "create",
       order: "descend",
-      limit: Math.min(this.#limit + 2, Number.MAX_SAFE_INTEGER),
     };
-    const { header, pairs, count } = await this.#read(options, signal);
-    const [own, ...ahead] = pairs;
+    const wantedCount = this.#limit + this.#frontCount + 1;
+    const { calls, revision, hasMore } = await this.#readCalls(wantedCount, signal, options);
+    const [own, ...ahead] = calls;
     if (own?.createRevision !== entry.revision) throw errLeaseNotFound;
 
-    const hasMore = count > pairs.length;
-    return { readRevision: header.revision, modRevision: own.modRevision, ahead, hasMore };
+    return { readRevision: revision, modRevision: own.modRevision, ahead, hasMore };
   }
 
-  /** @throws {CallError} if a key that it reads has another limit. */
-  async #read(options: RangeOptions, signal: AbortSignal): Promise<RangeResult> {
-    const range = { prefix: queuePrefix(this.#name) };
-    const read = (): Promise<RangeResult> => this.#client.getAll(range, { ...options, signal });
-    const result = await retryTransient(read, signal);
+  /**
+   * Reads the keys of so many calls, or of all if there are fewer.
+   * @throws {CallError} if one of them has another limit.
+   */
+  async #readCalls(
+    wantedCount: number,
+    signal: AbortSignal,
+    options: RangeOptions = {},
+  ): Promise<CallsRead> {
+    const prefix = this.#prefix;
 
-    const other = result.pairs.find((pair) => pair.text() !== `${this.#limit}`);
-    if (other === undefined) return result;
+    // No range excludes the keys of nested names, so each further read is larger.
+    for (let size = wantedCount; ; size *= readGrowthFactor) {
+      const limit = Math.min(size, Number.MAX_SAFE_INTEGER);
+      const read = () => this.#client.getAll({ prefix }, { ...options, limit, signal });
+      const { header, pairs, count, more } = await retryTransient(read, signal);
+      const calls = pairs.filter(({ key }) => countsForSemaphore(this.#name, key));
+      this.#checkLimit(calls);
+
+      if (calls.length >= wantedCount || !more) {
+        return { calls, revision: header.revision, hasMore: count > pairs.length };
+      }
+    }
+  }
+
+  #checkLimit(calls: readonly KeyValue[]): void {
+    const other = calls.find((pair) => pair.text() !== `${this.#limit}`);
+    if (other === undefined) return;
 
     const found = /^\d+$/.test(other.text()) ? `the limit ${other.text()}` : "no limit";
     throw refused(

@@ -122,8 +122,49 @@ async function writeWhileRefused(stage: Stage): Promise<void> {
   if (refusedCallCount > 100 * values.length) fail(`${refusedCallCount} calls were refused`);
 }
 
+/** All holders release together, beside the holders of a nested name. */
+async function shareSemaphore({ time, store, program, random, fail }: Stage): Promise<void> {
+  const limit = pick(random, [2, 12]);
+  const roundCount = limit === 2 ? 20 : 5;
+  const holdMs = 2_000;
+  const ttl = 300;
+  program.link.delayMs = 50;
+  const client = program.start();
+  await client.semaphore("up/eu", pick(random, [limit, 50])).acquire({ ttl });
+
+  let holderCount = 0;
+  let releaseMs = 0;
+  const hold = async (): Promise<void> => {
+    if (holderCount === 0) releaseMs = time.nowMs + holdMs;
+    holderCount++;
+    if (holderCount > limit) fail("the semaphore admits too many");
+    const keys = store.history.list((key) => /^up\/[^/]+$/.test(key));
+    if (keys.length > 2 * limit + 32) fail(`${keys.length} calls have a key`);
+
+    await time.sleep(Math.max(0, releaseMs - time.nowMs));
+    holderCount--;
+  };
+
+  const startMs = time.nowMs;
+  const semaphore = client.semaphore("up", limit);
+  const nested = client.semaphore("up/us", 100);
+  const calls = runConcurrently(roundCount * limit, async (index) => {
+    if (index >= limit) await time.sleep(700);
+    await semaphore.run(hold, { ttl });
+  });
+  // These keys lie between those of the first holders and the waiters.
+  await time.sleep(300);
+  await runConcurrently(2 * limit + 1, () => nested.acquire({ ttl }));
+  await calls;
+
+  // A round of admissions takes a few round trips, whatever the limit is.
+  const elapsedMs = time.nowMs - startMs;
+  if (elapsedMs > roundCount * (holdMs + 700) + 2_000) fail(`the calls took ${elapsedMs} ms`);
+}
+
 export const situations: readonly Situation[] = [
   { name: "silent outage", play: outlastSilence },
   { name: "bulk load", proxy: retiring, play: holdDuringBulkLoad },
   { name: "refused calls", proxy: forwarding, play: writeWhileRefused },
+  { name: "semaphore", play: shareSemaphore },
 ];

@@ -5,24 +5,52 @@ const trap = "own";
 
 export const semaphoreMutants: readonly Mutant[] = [
   {
-    name: "busy: queues: a semaphore admits one holder too many",
+    name: "semaphore: it admits one holder too many",
     trap,
     file: "src/client/concurrency/semaphore.ts",
     find: "ahead.length < this.#limit) return place",
     replace: "ahead.length <= this.#limit) return place",
   },
   {
-    name: "busy: queues: an admission does not wake the next waiter",
+    name: "semaphore: an admission does not wake the waiter behind the front",
     trap,
     file: "src/client/concurrency/semaphore.ts",
     find: "if (!place.hasMore) {",
     replace: "if (true) {",
   },
   {
-    name: "busy: queues: a semaphore accepts another limit",
+    name: "semaphore: it accepts another limit",
     trap,
     file: "src/client/concurrency/semaphore.ts",
-    find: "if (other === undefined) return result;",
-    replace: "return result;",
+    find: "this.#checkLimit(calls);",
+    replace: "",
+  },
+  {
+    name: "semaphore: free places are filled one after the other",
+    trap,
+    file: "src/client/concurrency/semaphore.ts",
+    find: "Math.min(limit, frontCountMax)",
+    replace: "1",
+  },
+  {
+    name: "semaphore: all calls of a client enter the queue at once",
+    trap,
+    file: "src/client/concurrency/semaphore.ts",
+    find: "Math.max(this.#limit, enteredCountMin)",
+    replace: "Number.POSITIVE_INFINITY",
+  },
+  {
+    name: "semaphore: the holders of a nested name count",
+    trap,
+    file: "src/client/concurrency/semaphore.ts",
+    find: "countsForSemaphore(this.#name, key)",
+    replace: "true",
+  },
+  {
+    name: "semaphore: the keys of a nested name hide those of earlier calls",
+    trap,
+    file: "src/client/concurrency/semaphore.ts",
+    find: "calls.length >= wantedCount || !more",
+    replace: "true",
   },
 ];

@@ -5,12 +5,13 @@ import type { CallError } from "../../../../src/client/callError.ts";
 import type { Lock } from "../../../../src/client/concurrency/lock.ts";
 import { type Context, patient, runConcurrently } from "./context.ts";
 
-/** The third holder stays until the fourth is admitted, so its admission must wake that one. */
+/** The third holder stays until the last is admitted, so its admission must wake that one. */
 export async function shareSemaphore(context: Context, name: string): Promise<void> {
   const { client, observer, sleep, draw, pauseMs } = context;
   if (client.semaphore === undefined) return;
 
   const limit = 2;
+  const callCount = 2 * limit + 1;
   const semaphore = client.semaphore(name, limit);
   const lastAdmitted = Promise.withResolvers<void>();
   let admittedCount = 0;
@@ -19,7 +20,7 @@ export async function shareSemaphore(context: Context, name: string): Promise<vo
     using _holding = observer.hold(utf8Text(lock.key), lock.revision, lock.lost);
     admittedCount++;
     const number = admittedCount;
-    if (number === 2 * limit) lastAdmitted.resolve();
+    if (number === callCount) lastAdmitted.resolve();
 
     const { revision } = (await client.put(`${name}admitted`, "")).header;
     observer.later(() => {
@@ -36,7 +37,7 @@ export async function shareSemaphore(context: Context, name: string): Promise<vo
     await (number === limit + 1 ? lastAdmitted.promise : sleep(draw(pauseMs)));
   };
 
-  await runConcurrently(2 * limit, () =>
+  await runConcurrently(callCount, () =>
     semaphore.run(hold, patient).catch((error: unknown) => {
       lastAdmitted.resolve();
       throw error;

@@ -15,7 +15,7 @@ withEachServer(({ client: root }) => {
   let spaceCount = 0;
   const newSpace = (): Client => root().namespace(`space${++spaceCount}/`);
 
-  test("a semaphore admits its limit in order, and a release wakes one waiter", async (t) => {
+  test("a semaphore admits its limit in order, and a release wakes few waiters", async (t) => {
     const client = newSpace();
     const semaphore = client.semaphore("s", 2);
     const watches = t.mock.method(client, "watch");
@@ -31,8 +31,8 @@ withEachServer(({ client: root }) => {
     for (const [at, waiter] of waiters.entries()) {
       await holders.pop()?.unlock();
       holders.push(await waiter);
-      // The next waiter starts to watch the holders, and the others sleep on.
-      const expected = 6 + Math.min(at + 1, 5);
+      // One more waiter comes to the front, and the others sleep on.
+      const expected = 6 + Math.min(at + 1, 4);
       await turnsUntil(() => watches.mock.callCount() >= expected, "the next call waits");
       assert.equal(watches.mock.callCount(), expected);
     }
@@ -40,6 +40,65 @@ withEachServer(({ client: root }) => {
     for (const holder of holders) await holder?.unlock();
     assert.equal(await countKeys(client, "s/"), 0);
   });
+
+  test("places that become free together are filled without waiting for earlier calls", async (t) => {
+    const client = newSpace();
+    const semaphore = client.semaphore("s", 3);
+    const watches = t.mock.method(client, "watch");
+    const lease = await client.lease(long);
+    for (let count = 0; count < 3; count++) await semaphore.acquire({ lease });
+    // These waiters never notice their admission.
+    await client.put("s/a-1", "3");
+    await client.put("s/a-2", "3");
+    const last = semaphore.run(() => "admitted", long);
+    await turnsUntil(() => watches.mock.callCount() === 1, "the call waits");
+
+    await lease.revoke();
+
+    assert.equal(await last, "admitted");
+  });
+
+  test("further calls of a client wait without a key, behind the earlier ones", async () => {
+    const client = newSpace();
+    const holder = await client.semaphore("s", 1).acquire(long);
+    const admitted: number[] = [];
+    const calls = Array.from({ length: 40 }, (_, index) =>
+      client.semaphore("s", 1).run(() => admitted.push(index), long),
+    );
+    await untilKeyCount(client, "s/", 33);
+
+    const late = client.semaphore("s", 1).acquire({ timeoutMs: 20 });
+    await assert.rejects(late, { reason: "deadline", maybeApplied: false });
+    await assert.rejects(client.semaphore("s", 2).acquire(), /same limit/);
+    assert.equal(await countKeys(client, "s/"), 33);
+
+    await holder.unlock();
+    await Promise.all(calls);
+    assert.ok(admitted.slice(0, 32).every((index) => index < 32));
+    assert.equal(new Set(admitted).size, 40);
+  });
+
+  for (const nestedLimit of [1, 20]) {
+    test(`the holders of a nested name with the limit ${nestedLimit} do not count`, async (t) => {
+      const client = newSpace();
+      const semaphore = client.semaphore("up", 1);
+      const watches = t.mock.method(client, "watch");
+      const first = await semaphore.acquire(long);
+      // This name sorts before the keys of the calls.
+      const nested = client.semaphore("up/0", nestedLimit);
+      await using lease = await client.lease(long);
+      await Promise.all(Array.from({ length: nestedLimit }, () => nested.acquire({ lease })));
+
+      assert.equal(await semaphore.tryAcquire(long), undefined);
+      const second = semaphore.run(() => "admitted", long);
+      await turnsUntil(() => watches.mock.callCount() === 1, "the call waits for the holder");
+      await first.unlock();
+      assert.equal(await second, "admitted");
+
+      await using third = await semaphore.tryAcquire(long);
+      assert.notEqual(third, undefined);
+    });
+  }
 
   test("a semaphore counts each call of a shared lease, and a failed call leaves", async () => {
     const client = newSpace();
