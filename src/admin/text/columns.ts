@@ -25,6 +25,19 @@ function countFitting(characters: readonly string[], width: number): number {
   return count < 0 ? characters.length : count;
 }
 
+/** Breaks a text after spaces, or within a word that is too wide. No character is dropped. */
+export function brokenLines(text: string, width: number): string[] {
+  const characters = Array.from(text);
+  const lines: string[] = [];
+  while (characters.length > 0) {
+    const fitting = Math.max(1, countFitting(characters, width));
+    const afterSpace = characters.lastIndexOf(" ", fitting - 1) + 1;
+    const count = fitting < characters.length && afterSpace > 0 ? afterSpace : fitting;
+    lines.push(characters.splice(0, count).join(""));
+  }
+  return lines;
+}
+
 /** Replaces the end of a text that is too wide by an ellipsis. */
 export const truncated = (text: string, width: number): string => elided(text, width, width - 1);
 

@@ -25,6 +25,7 @@ export const groups: CommandTable<Pick<CommandDescription, "summary" | "topic">>
   gateway: { summary: "Run a TCP gateway for etcd's clients", topic: "Access" },
   lease: { summary: "Manage leases", topic: "Leases" },
   member: { summary: "Manage cluster membership", topic: "Members" },
+  queue: { summary: "Inspect and manage a queue of jobs", topic: "Leases" },
   quota: { summary: "Manage the quotas of prefixes", topic: "Storage" },
   role: { summary: "Manage roles and permissions", topic: "Access" },
   snapshot: { summary: "Save and restore snapshots", topic: "Storage" },

@@ -20,6 +20,7 @@ const maintenance = () => import("../commands/maintenance.ts");
 const member = () => import("../commands/member.ts");
 const role = () => import("../commands/auth/role.ts");
 const snapshot = () => import("../commands/snapshot.ts");
+const stoppedJobs = () => import("../commands/queue/stoppedJobs.ts");
 const transfer = () => import("../commands/keys/transfer.ts");
 const user = () => import("../commands/auth/user.ts");
 
@@ -396,6 +397,42 @@ export const commands: CommandTable<ClientRow> = {
     example: "revert --prefix app/ --to-time 1h --dry-run",
     topic: "Keys",
     load: async () => (await import("../commands/keys/revert.ts")).revert,
+  },
+  "queue discard": {
+    usage: "<queue> [id ...]",
+    summary: "Delete failed or invalid jobs",
+    example: "queue discard mail --all",
+    firstBinaryArgument: 0,
+    load: async () => (await stoppedJobs()).discard,
+  },
+  "queue list": {
+    usage: "<queue>",
+    summary: "List jobs with their attempts, holders and errors",
+    example: "queue list mail --state failed --values",
+    firstBinaryArgument: 0,
+    load: async () => (await import("../commands/queue/list.ts")).list,
+  },
+  "queue push": {
+    usage: "<queue> [value]",
+    summary: "Add a job; the value defaults to standard input",
+    example: "queue push mail ann@example.com --delay 5m",
+    firstBinaryArgument: 0,
+    takesNegativeNumbers: true,
+    load: async () => (await import("../commands/queue/push.ts")).push,
+  },
+  "queue retry": {
+    usage: "<queue> [id ...]",
+    summary: "Offer failed or invalid jobs again",
+    example: "queue retry mail --all",
+    firstBinaryArgument: 0,
+    load: async () => (await stoppedJobs()).retry,
+  },
+  "queue status": {
+    usage: "<queue>",
+    summary: "Count the jobs in each state, and the idle workers",
+    example: "queue status mail",
+    firstBinaryArgument: 0,
+    load: async () => (await import("../commands/queue/status.ts")).status,
   },
   "quota list": {
     summary: "List the quotas and their use",
