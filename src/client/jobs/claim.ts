@@ -72,7 +72,7 @@ export class Claim implements LeaseDependent {
     this.error = parseNote(counter).error;
 
     this.#session = session;
-    this.#key = layout.key("claims", place.id);
+    this.#key = place.claim;
     this.#revision = stored.revision;
     this.#value = value?.value;
     this.#watchTimer = quietTimer(() => this.#watch(), unwatchedMs);
@@ -143,7 +143,7 @@ export class Claim implements LeaseDependent {
     this.#session.lease.dependents.delete(this);
 
     const deletion = op.txn(this.client.txn().if(this.#isOwn).then(op.delete(this.#key)));
-    this.#released = this.#session.release(deletion, { isLeased: !this.#lost.signal.aborted });
+    this.#released = this.#session.release(this.#key, deletion, !this.#lost.signal.aborted);
     this.#released.catch(() => {});
     return this.#released;
   }

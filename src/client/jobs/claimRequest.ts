@@ -11,7 +11,7 @@
 import type { KeyStore } from "../concurrency/keyStore.ts";
 import type { TxnResult } from "../kv/results.ts";
 import { compare, op, type Txn } from "../kv/txn.ts";
-import { formatNote, type Layout, type Place, type Stored } from "./layout.ts";
+import { formatNote, type Place, type Stored } from "./layout.ts";
 import { pairOf } from "./requests.ts";
 
 /** The number of chains. Each takes one of a transaction's 128 operations. */
@@ -26,7 +26,6 @@ const idBytesMax = 32 * 1_024;
 
 export interface ClaimParts {
   readonly client: KeyStore;
-  readonly layout: Layout;
   readonly lease: bigint;
   readonly worker: string;
 }
@@ -40,6 +39,8 @@ export class ClaimRequest {
   readonly #parts: ClaimParts;
   readonly #candidates: Place[] = [];
   readonly #chainCount: number;
+  /** The value of a new job's claim. */
+  readonly #note: string;
 
   /** @param count the number of jobs to claim, up to `claimJobsMax`. */
   constructor(parts: ClaimParts, places: readonly Place[], count: number) {
@@ -52,6 +53,7 @@ export class ClaimRequest {
     }
 
     this.#parts = parts;
+    this.#note = formatNote({ worker: parts.worker });
     this.#chainCount = Math.min(count, this.#candidates.length);
   }
 
@@ -86,10 +88,9 @@ export class ClaimRequest {
 
   /** Reads what the request has claimed, after its response was lost. */
   buildRecovery(): Txn {
-    const { client, layout, lease } = this.#parts;
+    const { client, lease } = this.#parts;
     const txn = client.txn();
-    for (const { id, value, counter } of this.#candidates) {
-      const claim = layout.key("claims", id);
+    for (const { claim, value, counter } of this.#candidates) {
       const read = client.txn().if(compare(claim).lease("=", lease));
       read.then(op.get(claim), op.get(value), op.get(counter));
       txn.then(op.txn(read));
@@ -106,14 +107,14 @@ export class ClaimRequest {
   }
 
   #buildChain(index: number): Txn {
-    const { client, layout, lease, worker } = this.#parts;
-    const { id, isNew, dueMs, value, counter } = this.#candidates[index] as Place;
-    const claim = layout.key("claims", id);
+    const { client, lease, worker } = this.#parts;
+    const { isNew, dueMs, claim, value, counter } = this.#candidates[index] as Place;
+    const note = isNew ? this.#note : formatNote({ worker, dueMs });
     const txn = client.txn();
 
     txn.if(compare(claim).version("=", 0), compare(isNew ? value : counter).version(">", 0));
     txn.then(
-      op.put(claim, formatNote({ worker, dueMs }), { lease }),
+      op.put(claim, note, { lease }),
       op.put(counter, "", { ignoreValue: !isNew }),
       op.get(value),
       op.get(counter),

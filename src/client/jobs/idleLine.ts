@@ -81,7 +81,8 @@ export class IdleLine {
 
   /** Leaves the line in the background. */
   leave(): void {
-    for (const deletion of this.buildLeave()) this.#session.remove(deletion).catch(() => {});
+    const key = this.#key;
+    if (key !== undefined) this.#session.deletions.add(key, op.delete(key)).catch(() => {});
     this.onLeft();
   }
 

@@ -191,8 +191,7 @@ export class Inspector {
   ): Promise<JobInfo[]> {
     const places = pairs.map((pair) => this.#locate(folder, pair));
     const txn = this.#client.txn();
-    for (const { id, value, counter } of places) {
-      const claim = this.#layout.key("claims", id);
+    for (const { value, counter, claim } of places) {
       txn.then(op.get(value, { keysOnly: !values }), op.get(counter), op.get(claim));
     }
     const { results } = await commitWithRetries(txn, this.#signal);

@@ -83,6 +83,7 @@ export interface Place {
   readonly value: Uint8Array;
   /** The key whose version counts the claims. */
   readonly counter: Uint8Array;
+  readonly claim: Uint8Array;
 }
 
 /** The keys of a place, as a read has found them. */
@@ -173,12 +174,14 @@ export class Layout {
 
   placeOf(folder: "jobs" | "invalid" | "not-before" | "failed-jobs", key: Uint8Array): Place {
     const id = this.idOf(folder, key);
+    const claim = this.key("claims", id);
     if (folder === "jobs" || folder === "invalid") {
-      return { id, isNew: true, dueMs: undefined, value: key, counter: this.key("tries", id) };
+      const counter = this.key("tries", id);
+      return { id, isNew: true, dueMs: undefined, value: key, counter, claim };
     }
 
     const dueMs = folder === "not-before" ? this.parseDueMs(key) : undefined;
-    return { id, isNew: false, dueMs, value: this.key("values", id), counter: key };
+    return { id, isNew: false, dueMs, value: this.key("values", id), counter: key, claim };
   }
 
   /** The keys that add a job. */

@@ -9,9 +9,9 @@ import type { Op } from "../kv/txnTypes.ts";
 import type { Layout } from "./layout.ts";
 import { commitWithRetries } from "./requests.ts";
 
-/** A claim needs two keys and less than 1 kB. Each job that fails keeps one more key. */
+/** A claim needs two keys and about 0.3 kB. Each job that fails keeps one more key. */
 const reserveKeys = 4;
-const reserveValue = " ".repeat(1_024);
+const reserveValue = " ".repeat(256);
 
 export const hasReserve = (layout: Layout): Compare =>
   compare(layout.all("quota-reserve")).version(">", 0);
@@ -24,7 +24,13 @@ export const putReserve = (layout: Layout): RequestOp[] =>
     op.put(layout.key("quota-reserve", `${number}`), reserveValue),
   );
 
-export const deleteReserve = (layout: Layout): RequestOp => op.delete(layout.all("quota-reserve"));
+export async function deleteReserve(
+  client: KeyStore,
+  layout: Layout,
+  signal: AbortSignal,
+): Promise<void> {
+  await commitWithRetries(client.txn().then(op.delete(layout.all("quota-reserve"))), signal);
+}
 
 export async function restoreReserve(
   client: KeyStore,

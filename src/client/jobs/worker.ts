@@ -6,6 +6,7 @@ import { leaveMsMax } from "../concurrency/lease.ts";
 import { explainByLeaseLoss, isLeaseGone } from "../concurrency/queue.ts";
 import { Backoff, isTransient, pause, within } from "../connection/retry.ts";
 import type { Duration } from "../duration.ts";
+import { op } from "../kv/txn.ts";
 import { anyOf } from "../signals.ts";
 import type { Backlog, Listing } from "./backlog.ts";
 import { Claim } from "./claim.ts";
@@ -105,17 +106,19 @@ export class Worker {
     try {
       for (;;) {
         const wanted = Math.min(this.#settings.concurrency, this.#batchMax);
+        session.deletions.pause();
         const listing = await backlog.list(wanted + this.#parts.spareCount, signal);
         if (listing.places.length === 0) {
+          session.deletions.resume();
           await this.#settings.onIdle?.(signal);
           await line.wait(listing, signal);
           continue;
         }
 
-        // The claims of the jobs that have ended are deleted first, so they never exceed the limit.
+        // The claims of jobs that have ended are deleted before the new ones, or together with them.
+        await within(session.deletions.settle(), { signal });
         const count = Math.min(demand.countFree(), wanted);
         if (count <= 0) return [];
-        await within(session.settle(), { signal });
         void line.wakeOthers(listing.waitingCount - count);
 
         const claimed = await this.#send(session, line, { listing, count, demand });
@@ -126,35 +129,46 @@ export class Worker {
     } catch (error) {
       // A request that arrives late could write a key that nobody would delete.
       if (isInDoubt(error) || isLeaseGone(error)) session.retire().catch(() => {});
-      if (isQuotaFull(error)) session.remove(deleteReserve(layout)).catch(() => {});
+      if (isQuotaFull(error)) await deleteReserve(client, layout, signal).catch(() => {});
       throw explainByLeaseLoss(error, session.lease);
     } finally {
       line.leave();
+      session.deletions.resume();
       dispose();
     }
   }
 
   async #send(
-    { lease }: Session,
+    { lease, deletions }: Session,
     line: IdleLine,
     { listing, count, demand }: { listing: Listing; count: number; demand: Demand },
   ): Promise<Claimed[]> {
     const parts = this.#parts;
-    const { client, layout } = parts;
-    const claimParts = { client, layout, lease: lease.id, worker: this.#settings.name };
-    const candidates = listing.places.slice(0, count + parts.spareCount);
+    const { client } = parts;
+    const claimParts = { client, lease: lease.id, worker: this.#settings.name };
+    const carried = deletions.carry();
+    const candidates = listing.places
+      .slice(0, count + parts.spareCount)
+      .filter(({ claim }) => !carried.includes(claim));
     const request = new ClaimRequest(claimParts, candidates, count);
-    const txn = request.build().then(...line.buildLeave());
+    const cleanup = client.txn().then(...carried.operations, ...line.buildLeave());
+    const txn = request.build().then(op.txn(cleanup));
     const { signal, dispose } = anyOf([demand.claimSignal, lease.lost]);
 
     try {
       const { claimed, takenCount } = request.parse(await commitOnce(txn, signal));
+      carried.onEnded(true);
       line.onLeft();
-      const needed = Math.max(2 * takenCount, Math.floor(0.9 * parts.spareCount), 1);
+      const needed = Math.max(
+        takenCount + Math.min(takenCount, count),
+        Math.floor(0.9 * parts.spareCount),
+        1,
+      );
       parts.spareCount = Math.min(needed, spareCountMax);
       this.#batchMax = Math.min(2 * this.#batchMax, claimJobsMax);
       return claimed;
     } catch (error) {
+      carried.onEnded(false);
       this.#batchMax = 1;
       if (!isInDoubt(error)) throw error;
 
