@@ -218,8 +218,15 @@ class WorkRun {
     observer.expect("the remaining keys", observer.history.list(isLasting).map(lastPart), []);
 
     const jobs = list("queue/jobs/").filter(({ value = "" }) => ordered.includes(value));
-    const byKey = jobs.toSorted((a, b) => (a.key < b.key ? -1 : 1)).map(({ value }) => value);
-    observer.expect("the order of the IDs", byKey, ordered);
+    // A push need not follow the ID of a job that is already finished.
+    for (const job of jobs) {
+      const isEarlier = (key: string): boolean =>
+        jobs.some((other) => other.key === key && other.revision < job.revision);
+      const overtaken = observer.history
+        .list(isEarlier, job.revision)
+        .filter(({ key }) => key > job.key);
+      observer.expect(`the jobs that "${job.value}" has overtaken`, overtaken.map(lastPart), []);
+    }
 
     const claims = list("queue/claims/").filter(isCreation);
     const revisions = jobs.map(
@@ -240,16 +247,15 @@ class WorkRun {
 
   #checkClaimCounts(changes: readonly Change[]): void {
     const holders = new Map<string, string>();
-    for (const { key, value } of changes) {
-      if (value === undefined) {
-        holders.delete(key);
-        continue;
+    for (const ofRevision of Map.groupBy(changes, ({ revision }) => revision).values()) {
+      for (const { key, value } of ofRevision) {
+        if (value === undefined) holders.delete(key);
+        else holders.set(key, JSON.parse(value).worker);
       }
 
-      const { worker } = JSON.parse(value);
-      holders.set(key, worker);
-      const count = [...holders.values()].filter((holder) => holder === worker).length;
-      this.#context.observer.expectUnlessFault("too many claims", count > concurrency, false);
+      const byWorker = [...Map.groupBy(holders.values(), (worker) => worker).values()];
+      const hasTooMany = byWorker.some(({ length }) => length > concurrency);
+      this.#context.observer.expectUnlessFault("whether a worker has too many claims", hasTooMany, false);
     }
   }
 }
