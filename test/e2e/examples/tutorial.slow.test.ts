@@ -55,7 +55,7 @@ test("the tutorial's tests pass", async () => {
   assert.match(await output(createProject(), process.execPath, args), /^# pass 3$/m);
 });
 
-test("the tutorial's queue serves the jobs that its rate limit admits", async (t) => {
+test("the tutorial's queue retries a job that fails, and stops gracefully", async (t) => {
   const run = await testCluster(t);
   const cwd = createProject(run.cluster.endpoints[0]);
   const child = spawn(process.execPath, ["mail.mjs"], {
@@ -65,12 +65,16 @@ test("the tutorial's queue serves the jobs that its rate limit admits", async (t
   });
   t.after(() => child.kill("SIGKILL"));
 
+  const exited = once(child, "exit");
   const lines: string[] = [];
   for await (const line of createInterface(child.stdout)) {
     lines.push(line);
-    if (lines.length === 3) break;
+    if (lines.length === 3) child.kill("SIGTERM");
   }
-  assert.deepEqual(lines, ["too many greetings for Eve", "greeted Ann", "greeted Bob"]);
+
+  const greetings = ["greeted Ann in attempt 1", "greeted Bob in attempt 2"];
+  assert.deepEqual(lines, ["too many greetings for Eve", ...greetings, "stopped"]);
+  assert.deepEqual(await exited, [0, null]);
 });
 
 test("the tutorial's service behaves as the tutorial shows", async (t) => {

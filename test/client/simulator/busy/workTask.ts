@@ -255,7 +255,11 @@ class WorkRun {
 
       const byWorker = [...Map.groupBy(holders.values(), (worker) => worker).values()];
       const hasTooMany = byWorker.some(({ length }) => length > concurrency);
-      this.#context.observer.expectUnlessFault("whether a worker has too many claims", hasTooMany, false);
+      this.#context.observer.expectUnlessFault(
+        "whether a worker has too many claims",
+        hasTooMany,
+        false,
+      );
     }
   }
 }
