@@ -122,7 +122,8 @@ class WorkRun {
       return await job.fail(value, { delay: 0 });
     }
     if (value === "throwing" && runCount === 1) {
-      this.#expectDelay(value, 1);
+      // After a late claim, this is the last attempt, and the operator retries the job at once.
+      if (job.attempts < attemptsMax) this.#expectDelay(value, 1);
       throw new Error("thrown");
     }
     if (value === "postponed" && runCount === 1) {
