@@ -11,6 +11,7 @@ import { KvClient } from "../../../support/clients/kvClient.ts";
 import { onEngines } from "../../../support/servers/onEngines.ts";
 import { fails, succeeds } from "../../../support/servers/setupHost.ts";
 import { SmallDisk } from "../../../support/smallDisk.ts";
+import { retryTransient } from "../../../support/turns.ts";
 
 onEachEngine(
   "a force on a full disk serves reads, and completes once there is space",
@@ -33,7 +34,11 @@ onEachEngine(
     const value = "x".repeat(300_000);
     await withClient((client) => client.revision());
     disk.fill();
-    await withClient((client) => client.put("key", value));
+    // The survivor rejects writes already if a batch of its start has found the disk full.
+    const peer = new KvClient(cluster.member(1).endpoint);
+    t.after(() => peer.close());
+    await retryTransient(() => peer.put("key", value), "the cluster accepts the value");
+    await withClient((client) => retryTransient(() => client.get("key"), "the survivor has it"));
     const defrag = survivor.spawn([
       ...survivor.executable,
       "defrag",
