@@ -17,6 +17,10 @@ export interface Evidence {
 
   /** Whether the rate was missed and most operations waited for a client, which the stages omit. */
   readonly isAboveCapacity?: boolean;
+  /** Whether the rate was chosen by `bench capacity`, and not by the user. */
+  readonly isCapacityStep?: boolean;
+  /** Whether the members have refused to report their stages to this user. */
+  readonly lacksPermission?: boolean;
   readonly hasStalled?: boolean;
   /** The part of the operations that failed. */
   readonly failedShare: number;

@@ -45,6 +45,7 @@ export class Observation {
   #members: readonly RecordedMember[] = [];
   #processes: readonly ProcessProfile[] = [];
   #startMs = 0;
+  #lacksPermission = false;
 
   /** @param target must list all its endpoints, even if the load uses only the leader. */
   constructor(target: Target, options: BenchOptions) {
@@ -140,6 +141,8 @@ export class Observation {
     const limit = findLimit({
       ...run,
       isAboveCapacity: fromStart !== undefined,
+      isCapacityStep: "steps" in this.#options,
+      lacksPermission: this.#lacksPermission,
       members,
       stages,
       cpu,
@@ -174,6 +177,7 @@ export class Observation {
     } catch (error) {
       const reason = errorMessage(error);
       if (/permission denied|user name is empty/.test(reason)) {
+        this.#lacksPermission = true;
         this.#notes.add("No stages: they require a user with the role root.");
       } else if (/unknown (method|service)/.test(reason)) {
         this.#notes.add(`No stages: ${notQuorlet}.`);

@@ -356,13 +356,18 @@ export const hasReachedRate = ({ rate, perSec, targets }: Omit<Evidence, "member
 export function spareCapacity(evidence: Question): Limit {
   const { rate, perSec, clients, medianMs, members, stages, generator, machine } = evidence;
   if (hasReachedRate(evidence)) {
+    const advice = evidence.isCapacityStep
+      ? "Increase --steps to find the cluster's limit."
+      : "Raise or omit --rate to find the cluster's limit, or use `bench capacity`.";
     return limit(
       "requested rate",
       "the requested rate",
       `${rate} operations per second were reached (${usageText(evidence)})`,
-      "Raise or omit --rate to find the cluster's limit, or use `bench capacity`.",
+      advice,
     );
   }
+
+  if (evidence.lacksPermission) return unexplained(evidence);
 
   if (members.every(({ isLeader }) => isLeader === undefined)) {
     return unclear(
@@ -404,6 +409,13 @@ export const slowestSubject = "the slowest 1%";
 
 /** Says where the time went, without a cause. */
 export function unexplained(question: Question): Limit {
+  if (question.lacksPermission) {
+    return unclear(
+      `the members report their stages only to a user with the role root (${usageText(question)})`,
+      "Repeat the run with the credentials of such a user.",
+    );
+  }
+
   const { band, subject } = question;
   const stage = maxBy(stageNames, (name) => band?.stagesMs[name]) ?? "unexplained";
   const reason = band

@@ -10,6 +10,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 import { fileErrorReason } from "../../src/base/fileError.ts";
 import { hasLists, type ListOptions, markUnfinished } from "../failedPoints.ts";
 import { interrupted, onInterruptedExit } from "../interrupt.ts";
@@ -53,6 +54,8 @@ interface Report {
   readonly answer?: Answer;
   /** The findings of --explain, which are printed even if the other details are not. */
   readonly findings?: readonly string[];
+  /** The notes of --explain, unless the details of each run have them. */
+  readonly notes?: readonly string[];
 }
 
 export class Output {
@@ -84,12 +87,16 @@ export class Output {
   }
 
   finish(content: Report, printed = content.tables): void {
-    const { records, tables, conclusions, html, charts = [], csv, answer, findings = [] } = content;
+    const { records, tables, conclusions, html, charts = [], csv, answer } = content;
+    const { findings = [], notes = [] } = content;
     const { json, report, out } = this.#options;
     const { name, commandLine } = this.#invocation;
 
     const ending = answer ? ["", ...answerLines(answer)] : conclusionLines(conclusions);
-    const details = this.isAnswerOnly && answer ? findings : printed.flatMap(textTable);
+    const isNew = (table: Table): boolean =>
+      !answer?.tables.some((other) => isDeepStrictEqual(other, table));
+    const tableLines = printed.filter(isNew).flatMap(textTable);
+    const details = this.isAnswerOnly && answer ? findings : [...tableLines, ...notes];
     const lines = [...details, ...ending].slice(this.isAnswerOnly ? 1 : 0);
     if (!json && lines.length > 0) console.log(lines.join("\n"));
 
@@ -220,6 +227,7 @@ export async function reportResults(
       conclusions: [],
       answer: output.isAnswerOnly || isBrief ? answer : withoutOperations(answer, records),
       findings: listFindings(records, explained),
+      notes: isBrief ? listFindings(records, []) : [],
       html: htmlReport(records, options),
       charts: summaryCharts(records),
       csv: formatCsv(records),

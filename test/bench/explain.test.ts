@@ -110,6 +110,8 @@ const cases: readonly Case[] = [
   ["a long wait without a cause", { stages: stagesOf({ unexplained: 50 }) }, "unclear", /"unexplained"/],
   ["no view of the leader", { members: membersOf().slice(1) }, "unclear", /List all members/],
   ["no view of any member", { members: [], stages: undefined }, "unclear", /no stages/],
+  ["a user without the role root", { members: [], stages: undefined, lacksPermission: true }, "unclear", /role root/],
+  ["a rate of a capacity search that is reached", { rate: 1_000, isCapacityStep: true }, "requested rate", /\)\. Increase --steps[^`]*$/],
   ["failed operations", { failedShare: 0.5, generator: { cpuShare: 1 } }, "unclear", /50% of the operations failed/],
 ];
 
