@@ -2,6 +2,7 @@
 
 import { readSpent } from "../src/admin/check/allowance.ts";
 import {
+  deletionFootprint,
   type Footprint,
   leaseFootprint,
   noFootprint,
@@ -32,6 +33,9 @@ const warmUpWritesMax = { newBytes: 512 * 2 ** 20, existingBytes: 64 * 2 ** 20, 
 
 /** Typical length of a workload's key, with its prefix. */
 const workloadKeyBytes = 64;
+
+/** The same for the keys of a queue, and for the values with which it keeps track of a job. */
+const queueBytes = { key: 112, note: 64 };
 
 const readsKeys = (verb: LoadKind): boolean => ["range", "mixed", "txn-mixed"].includes(verb);
 
@@ -196,17 +200,34 @@ function workloadFootprints({ keys, operations }: Workload): Footprints {
   let weighted = noFootprint;
   let weights = 0;
   for (const { name, count, valueSize } of keys) {
-    const put = (isNew: boolean): Footprint =>
-      putFootprint(workloadKeyBytes, (valueSize[0] + valueSize[1]) / 2, isNew);
+    const valueBytes = (valueSize[0] + valueSize[1]) / 2;
+    const put = (isNew: boolean): Footprint => putFootprint(workloadKeyBytes, valueBytes, isNew);
     fill = plus(fill, times(count, put(true)));
 
     for (const { type, weight } of operations.filter((operation) => operation.keys === name)) {
       weights += weight;
-      if (!readOnlyTypes.includes(type)) {
+      if (type === "job") {
+        weighted = plus(weighted, times(weight, jobFootprint(valueBytes)));
+      } else if (!readOnlyTypes.includes(type)) {
         weighted = plus(weighted, times(weight, put(type === "insert")));
       }
     }
   }
 
   return { fill, each: times(1 / weights, weighted), creating: noFootprint, creatingMax: 0 };
+}
+
+/**
+ * A job that shares no request with another takes five revisions. It also creates and deletes a
+ * claim, a counter and a worker's place in the line, and changes its producer's key.
+ */
+function jobFootprint(valueBytes: number): Footprint {
+  const { key, note } = queueBytes;
+  const parts = [
+    putFootprint(key, valueBytes, true),
+    times(3, putFootprint(key, note, true)),
+    times(4, deletionFootprint(key)),
+    putFootprint(key, note, false),
+  ];
+  return { ...parts.reduce(plus), revisions: 5 };
 }

@@ -11,6 +11,7 @@ import type { SampledOperation } from "../load/operationSampler.ts";
 import type { BenchOptions } from "../options.ts";
 import type { BenchResult } from "../result.ts";
 import type { Target } from "../targets/target.ts";
+import { hasJobs } from "../workloads/workload.ts";
 import { monotonicMs } from "./clock.ts";
 import type { Evidence } from "./evidence.ts";
 import type { MemberActivity, MemberEvidence, StageBreakdown } from "./explanation.ts";
@@ -49,10 +50,11 @@ export class Observation {
 
   /** @param target must list all its endpoints, even if the load uses only the leader. */
   constructor(target: Target, options: BenchOptions) {
-    const { client = "node", embedded } = options;
+    const { client = "node", embedded, workload } = options;
     this.#target = target;
     this.#options = options;
-    const canMark = client === "node" && !embedded && !target.generator;
+    // Jobs share their requests.
+    const canMark = client === "node" && !embedded && !target.generator && !hasJobs(workload);
     this.marks = canMark ? randomBytes(6).toString("hex") : undefined;
   }
 

@@ -14,6 +14,8 @@ export interface StreamEvents {
 export interface MessageStream {
   /** Queues a message; it leaves at the next flush of the caller, or within a callback. */
   send(message: Uint8Array): void;
+  /** Ends the stream at the next flush. */
+  cancel?(): void;
 }
 
 /** A call that the server has certainly not processed, because it was closing the connection. */

@@ -54,7 +54,8 @@ export function runLoad(
   callers: readonly Caller[],
   clock = systemClock,
 ): Promise<LoadResult> {
-  return new Generator(task, callers, clock).run();
+  const generator = new Generator(task, callers, clock);
+  return generator.run().finally(() => generator.close());
 }
 
 export function createScenario(parts: ScenarioParts): Scenario {
@@ -198,6 +199,10 @@ class Generator implements Recorder {
       sendDelays: this.#sendDelays,
       sampled: this.#sampler?.operations,
     };
+  }
+
+  close(): void {
+    this.#scenario.close?.();
   }
 
   record(latencyMs: number, nowMs: number): void {

@@ -74,9 +74,11 @@ export class ReconnectingCaller implements Caller {
     if (this.#current?.isGone === false) return this.#flushing(this.#current.stream(path, events));
 
     let stream: MessageStream | undefined;
+    let isCancelled = false;
     const queued: Uint8Array[] = [];
     this.#afterReconnecting(
       (connection) => {
+        if (isCancelled) return;
         stream = this.#flushing(connection.stream(path, events));
         for (const message of queued.splice(0)) stream.send(message);
       },
@@ -87,6 +89,10 @@ export class ReconnectingCaller implements Caller {
       send: (message) => {
         if (stream) stream.send(message);
         else queued.push(Buffer.from(message));
+      },
+      cancel: () => {
+        isCancelled = true;
+        stream?.cancel?.();
       },
     };
   }
@@ -121,6 +127,7 @@ export class ReconnectingCaller implements Caller {
         stream.send(message);
         if (this.#hasReconnected) this.#flushSoon();
       },
+      cancel: () => stream.cancel?.(),
     };
   }
 

@@ -14,7 +14,7 @@ import {
   decodePutRequest,
   decodeTxnRequest,
 } from "../../src/protocol/proto/decodeRequests.ts";
-import type { PutRequest } from "../../src/protocol/proto/kv.ts";
+import type { PutRequest, RequestOp, TxnRequest } from "../../src/protocol/proto/kv.ts";
 import { Message } from "../../src/protocol/proto/message.ts";
 import { paths, wellFormed } from "./requests.ts";
 
@@ -41,13 +41,8 @@ export function chargeRequest(
   switch (path) {
     case paths.put:
       return chargePuts(meter, [wellFormed(decodePutRequest(message))]);
-    case paths.txn: {
-      const { success } = wellFormed(decodeTxnRequest(message));
-      return chargePuts(
-        meter,
-        success.filter((op) => op.kind === "put").map((op) => op.request),
-      );
-    }
+    case paths.txn:
+      return chargeTxn(meter, wellFormed(decodeTxnRequest(message)));
     case paths.increment: {
       const { key } = wellFormed(decodeIncrementRequest(message));
       return chargePuts(meter, [{ key, value: new Uint8Array(int64TextLengthMax) }]);
@@ -70,6 +65,26 @@ export function chargeRequest(
       return undefined;
   }
 }
+
+/** Assumes that all conditions hold. */
+function chargeTxn(meter: WriteMeter, txn: TxnRequest): string | undefined {
+  const operations = listSuccessOperations(txn);
+  const puts = operations.filter((op) => op.kind === "put").map((op) => op.request);
+  const rejection = chargePuts(meter, puts);
+  if (rejection !== undefined) return rejection;
+
+  // All writes share one revision.
+  let revisions = puts.length > 0 ? 0 : 1;
+  for (const op of operations) {
+    if (op.kind !== "deleteRange") continue;
+    chargeDeletion(meter, op.request.key, revisions);
+    revisions = 0;
+  }
+  return undefined;
+}
+
+const listSuccessOperations = ({ success }: TxnRequest): readonly RequestOp[] =>
+  success.flatMap((op) => (op.kind === "txn" ? listSuccessOperations(op.request) : op));
 
 function chargePuts(
   { allowance, knownKeys }: WriteMeter,

@@ -57,5 +57,23 @@ keys:
 operations:
   lock: { type: lock }
 `,
+    queue: `description: push a job, and wait until one of 4 workers has done it
+keys:
+  jobs: { count: 1, valueSize: 256 }
+operations:
+  job: { type: job, workers: 4 }
+`,
+    put: `description: overwrite one of 10,000 keys
+keys:
+  values: { count: 10000, valueSize: 256 }
+operations:
+  put: { type: put }
+`,
+    increment: `description: add 1 to a counter that all clients share
+keys:
+  counter: { count: 1, valueSize: 4 }
+operations:
+  increment: { type: increment }
+`,
   }),
 );

@@ -20,6 +20,7 @@ import { isYcsbProperties, parseYcsbProperties } from "./ycsbProperties.ts";
 const fileBytesMax = 64 << 10;
 const { keysMax, valueBytesMin, valueBytesMax } = workloadLimits;
 const watchersMax = 100_000;
+const workersMax = 1_000;
 const numberMax = 1_000_000_000;
 
 export function loadWorkload(nameOrFile: string): Workload {
@@ -126,6 +127,7 @@ function parseOperation(field: Field, keySets: readonly string[]): OperationSpec
     weight: field.get("weight", 1).number(0, numberMax),
     serializable: field.get("serializable", false).oneOf([true, false]),
     limit: field.get("limit", 100).integer(1, keysMax),
+    workers: field.get("workers", 4).integer(1, workersMax),
     ttlMs: field.get("ttl").optionalDuration(),
     p99Ms: field.get("p99").optionalDuration(),
   };

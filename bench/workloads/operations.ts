@@ -55,7 +55,10 @@ interface Context {
 
 export type Operation = (client: WorkloadClient) => Promise<void>;
 
-export const operations: Readonly<Record<OperationType, (context: Context) => Operation>> = {
+/** A job also needs workers, so it has a class of its own (`jobQueue.ts`). */
+type RequestType = Exclude<OperationType, "job">;
+
+export const operations: Readonly<Record<RequestType, (context: Context) => Operation>> = {
   get(context) {
     return ({ caller }) => read(caller, context, context.set.pick(), 1);
   },

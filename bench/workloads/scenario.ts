@@ -9,6 +9,7 @@ import type { Caller, OnReply } from "../load/caller.ts";
 import { grantLease } from "../load/lease.ts";
 import { callOnce, paths, writer } from "../load/requests.ts";
 import type { Scenario, ScenarioParts } from "../load/scenarios/scenario.ts";
+import { JobQueue } from "./jobQueue.ts";
 import { KeySet } from "./keySet.ts";
 import { type Operation, operations, type WorkloadClient } from "./operations.ts";
 import { type Workload, weightedChoice } from "./workload.ts";
@@ -20,6 +21,7 @@ export class WorkloadScenario implements Scenario {
   readonly #workload: Workload;
   readonly #parts: ScenarioParts;
   readonly #sets = new Map<string, KeySet>();
+  readonly #queues: JobQueue[] = [];
   readonly #choose: () => { readonly name: string; readonly run: Operation };
   #clients: readonly WorkloadClient[] = [];
   /** The next compaction removes the history before this point. */
@@ -42,7 +44,13 @@ export class WorkloadScenario implements Scenario {
 
     const mix = workload.operations.map((spec) => {
       const set = this.#sets.get(spec.keys) ?? unreachable("the key set was validated");
-      return { ...spec, run: operations[spec.type]({ spec, set, scope, random }) };
+      if (spec.type !== "job") {
+        return { ...spec, run: operations[spec.type]({ spec, set, scope, random }) };
+      }
+
+      const queue = new JobQueue(spec, set, parts);
+      this.#queues.push(queue);
+      return { ...spec, run: () => queue.run() };
     });
     this.#choose = weightedChoice(mix, order);
   }
@@ -50,6 +58,7 @@ export class WorkloadScenario implements Scenario {
   async prepare(callers: readonly Caller[]): Promise<void> {
     const first = callers[0] ?? unreachable("there is a client");
     for (const set of this.#sets.values()) await set.prepare(first, callers);
+    for (const queue of this.#queues) await queue.prepare(callers);
 
     const needsSession = this.#workload.operations.some(
       ({ type }) => type === "lock" || type === "keep-alive",
@@ -82,6 +91,10 @@ export class WorkloadScenario implements Scenario {
   async finish(): Promise<void> {
     await this.#compaction;
     for (const set of this.#sets.values()) await set.watchers?.finish(this.#parts.task.timeoutMs);
+  }
+
+  close(): void {
+    for (const queue of this.#queues) queue.close();
   }
 
   #setCheckpoint(): void {

@@ -26,6 +26,7 @@ export const operationFields = {
   register: [],
   "keep-alive": [],
   lock: [],
+  job: ["workers"],
 } as const;
 
 export type OperationType = keyof typeof operationFields;
@@ -50,6 +51,7 @@ export interface OperationSpec {
   readonly weight: number;
   readonly serializable: boolean;
   readonly limit: number;
+  readonly workers: number;
   readonly ttlMs: number | undefined;
   readonly p99Ms: number | undefined;
 }
@@ -62,6 +64,9 @@ export interface Workload {
   /** The number of operations between compactions, or 0 for no compaction. */
   readonly compactEvery: number;
 }
+
+export const hasJobs = (workload: Workload | undefined): boolean =>
+  workload?.operations.some(({ type }) => type === "job") ?? false;
 
 /** @returns a function that selects an item, with a probability in proportion to its weight. */
 export function weightedChoice<Item extends { readonly weight: number }>(

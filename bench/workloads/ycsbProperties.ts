@@ -52,6 +52,7 @@ export function parseYcsbProperties(
     keys: "records",
     serializable: false,
     limit,
+    workers: 0,
     ttlMs: undefined,
     p99Ms: undefined,
   };

@@ -45,6 +45,7 @@ operations:
   insert: { type: insert }
   renew: { type: keep-alive }
   lock: { type: lock }
+  job: { type: job, workers: 2 }
 compactEvery: 1
 `,
 );
@@ -92,7 +93,7 @@ test("the benchmark removes its keys and leases", async (t) => {
   await t.test("cleanup runs after a capacity search", async () => {
     const child = bench("capacity", "--duration=200ms", "--steps=2", "--p99=100ms");
     await child.ended({ timeoutMs });
-    assert.match(child.output, /Capacity of .* for mix/);
+    assert.equal(child.output.match(/Capacity of .* for mix/g)?.length, 1, child.output);
   });
 
   await t.test("Ctrl-C prints and saves a partial result, and cleanup runs", async () => {

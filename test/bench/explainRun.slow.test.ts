@@ -101,6 +101,25 @@ test("an existing cluster reports stages only to an administrator, and is not pr
   assert.ok(ofUser.notes.includes("No stages: they require a user with the role root."));
 });
 
+test("a capacity search prints its table once, names a missing permission, and does not advise itself", async () => {
+  const { cluster, variablesOf } = await startMutualTls({ members: 1 });
+  await using _ = cluster;
+  const line =
+    "bench capacity --workload increment --key-prefix app/ --clients 2 --duration 300ms --steps 1 --p99 1m --explain --out";
+  const args = [serverEntry, ...line.split(" "), tempDir()];
+  const env = { ...process.env, ...variablesOf("alice") };
+
+  // On a busy machine, no rate may meet the target, and the exit code is then 1.
+  const { stdout } = await promisify(execFile)(process.execPath, args, { env }).catch(
+    (error: { stdout: string }) => error,
+  );
+
+  const text = stdout.replace(/\s+/g, " ");
+  assert.equal(text.match(/offered\/s/g)?.length, 1, stdout);
+  assert.match(text, /they require a user with the role root/);
+  assert.doesNotMatch(text, /bench capacity|reported no stages/);
+});
+
 test("the explanation of a workload prints its operations once, and ends with the limit and the verdict", async () => {
   const line =
     "bench run --workload locks --members 1 --memory --clients 2 --duration 300ms --warmup-time 0s --p99 1m --explain --out";

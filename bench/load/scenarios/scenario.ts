@@ -12,6 +12,8 @@ export interface Scenario {
   run(client: number, caller: Caller, onReply: OnReply, dueMs: number): void;
   /** Waits for outstanding events, and records those that are missing. */
   finish?(): Promise<void>;
+  /** Ends its work in the background, also after a run that has failed or was stopped. */
+  close?(): void;
 }
 
 export interface Recorder {
