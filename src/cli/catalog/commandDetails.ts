@@ -10,6 +10,8 @@ const check =
   "It requires an unused prefix, and deletes its keys also after Ctrl-C. It leaves the last 10% of the storage quota free.";
 const faultMember = "A member is a name, an ID or the word leader.";
 const faultLinks = `${faultMember} Without a peer, the fault affects all links of the member.`;
+const stoppedJobs =
+  "If an ID is not that of a failed or invalid job, the other jobs are still changed, and the exit code is 1.";
 
 /** The keys are the names of the commands. */
 export const commandDetails: Readonly<Record<string, readonly Detail[]>> = {
@@ -40,6 +42,23 @@ export const commandDetails: Readonly<Record<string, readonly Detail[]>> = {
     "It only forwards bytes, so clients need the same credentials as for a member. They must not take their endpoints from the member list.",
     "With --follow, it also connects to the members as a client. It then learns added members, and closes the connections of a member that cannot serve while another one can.",
     "No flag but --password has a variable. The endpoints of a directory or of DNS are read once, at the start. SRV priorities apply, but weights do not.",
+  ],
+  "queue discard": [stoppedJobs],
+  "queue list": [
+    "It shows at most 12 lines of an error or a value, and quotes one with control characters. JSON has them in full, a value that is not UTF-8 as valueBase64, and times in milliseconds since 1970. If a state has more jobs than --limit, the command for its next page is printed to standard error; in JSON, next has the position for --after.",
+  ],
+  "queue push": [
+    "It prints the ID of the job. The input is one value, and is stored unchanged, including a final line break.",
+  ],
+  "queue retry": [`The attempts count from the start. ${stoppedJobs}`],
+  "queue status": [
+    [
+      ["WAITING", "Jobs that a worker can claim."],
+      ["ACTIVE", "Jobs that a worker holds."],
+      ["DELAYED", "Jobs that are offered later, as after a failed attempt."],
+      ["FAILED", "Jobs that have used all their attempts."],
+      ["INVALID", "Jobs whose values a worker could not decode."],
+    ],
   ],
   "quota set": [
     "A limit that is not given stays as it is. Quotas must not overlap. Over its quota, a prefix rejects puts, but still allows reads and deletions.",
