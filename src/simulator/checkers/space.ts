@@ -28,6 +28,10 @@ const bytesPerWrite = 4_000;
 /** With less free space, a store of 4 KiB or more may count its reserve as taken. */
 const neededBytesPerMember = 17 * kib;
 
+/** A stop that passes has ended after two measurements of the disk. */
+const lastingStopUs = 2_500_000;
+const passingStopsMax = 4;
+
 const fittingMinimum = "8 revisions";
 /** The history of this period does not fit. */
 const periodUs = 18_000_000;
@@ -49,7 +53,8 @@ export function checkFullDisks(cluster: SimCluster, random: Prng): void {
   const largestBytes = Math.max(
     ...members.map((member) => shareOf(filesOf(member).volume, members)),
   );
-  const hasStopped = run.writeUntilRejected(Math.ceil(largestBytes / bytesPerWrite));
+  const countMax = Math.ceil(largestBytes / bytesPerWrite);
+  const hasStopped = run.writeUntilRejected(countMax);
 
   if (minimum === fittingMinimum) {
     check(!hasStopped, name, () => `writes stop despite retention-min ${minimum}`);
@@ -58,6 +63,7 @@ export function checkFullDisks(cluster: SimCluster, random: Prng): void {
     run.send(cluster.workload.largePut(), 2 * periodUs);
     sites.count("space.resumed");
   } else if (hasStopped) {
+    run.writeUntilStopLasts(countMax);
     if (random.oneIn(2)) restart(cluster, anyOf(cluster.world, members));
     run.free();
     sites.count("space.freed");
@@ -112,9 +118,22 @@ class FullDisks {
 
   /** @returns whether a member has rejected a write for lack of space. */
   writeUntilRejected(countMax: number): boolean {
-    const { workload, checkers, queue } = this.#cluster;
-    this.#allowed.push({ fromUs: 0, revision: checkers.history.latest });
+    this.#allowed.push({ fromUs: 0, revision: this.#cluster.checkers.history.latest });
+    return this.#write(countMax);
+  }
 
+  /** The first stops end without an operator, because the log gives up its space. */
+  writeUntilStopLasts(countMax: number): void {
+    const isShort = ({ member }: SimMember): boolean =>
+      member?.service.status().isDiskShort === true;
+    for (let stops = 0; stops < passingStopsMax; stops++) {
+      this.#run(lastingStopUs);
+      if (this.#cluster.members.every(isShort) || !this.#write(countMax)) return;
+    }
+  }
+
+  #write(countMax: number): boolean {
+    const { workload, checkers, queue } = this.#cluster;
     let isRejected = false;
     for (let count = 0; count < countMax && !isRejected; count++) {
       this.#retry("a write fails", withinUs, (onEnd) => {
