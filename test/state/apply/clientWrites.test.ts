@@ -1,39 +1,70 @@
-// Which commands in a log show that a client has written to a history.
+// Which changes count as clients' writes since a restore, also after a restart.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { LeaseId, MemberId } from "../../../src/base/brand.ts";
-import { backupLeaseId } from "../../../src/protocol/backupWatch.ts";
-import { encodeLeaseGrantRequest } from "../../../src/protocol/proto/leaseCodec.ts";
-import { Writer } from "../../../src/protocol/proto/writer.ts";
-import { AuthenticatedCommandWriter } from "../../../src/state/apply/authenticatedCommand.ts";
-import { hasClientCommand } from "../../../src/state/apply/clientWrites.ts";
-import { BatchBuilder, CommandKind } from "../../../src/state/apply/command.ts";
-import { internalCaller } from "../../../src/state/auth/access.ts";
-import { AuthAction } from "../../../src/state/auth/changes.ts";
+import { LeaseId, LogIndex, Term } from "../../../src/base/brand.ts";
+import { Prng } from "../../../src/base/prng.ts";
+import { CommandKind } from "../../../src/state/apply/command.ts";
+import { initialHistoryId } from "../../../src/state/apply/originRecords/historyId.ts";
+import {
+  convertedState,
+  encodeRestoreCompletion,
+  type RestoredState,
+  restoredRow,
+} from "../../../src/state/apply/restoredState.ts";
+import { Table } from "../../../src/storage/engine.ts";
+import { batchOf, type Command, command, Machine, show } from "./support.ts";
 
-function encodeBatch(kind: CommandKind, body: Uint8Array): Uint8Array {
-  const batch = new BatchBuilder();
-  batch.add(kind, body);
-  return batch.finish({ member: MemberId(1n), incarnation: 1, sequence: 1 });
+/** A member with a leased key at revision 2, which has applied its opening entry. */
+function opened(restored: RestoredState, ...opening: readonly Command[]): Machine {
+  const machine = new Machine();
+  machine.apply(command.grant(7n, 60), command.put("leased", "", { lease: 7n }));
+  machine.applier.store.stage(Table.meta, restoredRow(restored).key, restoredRow(restored).value);
+  assert.equal(hasWrites(machine), false, "before the opening entry");
+
+  machine.applyEntry(batchOf(opening, initialHistoryId(Term(1), new Prng(1))));
+  return machine;
 }
 
-const encodeGrant = (id: LeaseId): Uint8Array =>
-  encodeLeaseGrantRequest(new Writer(), { id, ttlSec: 60 });
+function hasWrites(machine: Machine): boolean {
+  machine.flush();
+  machine.restart();
+  return machine.applier.hasClientWrites;
+}
 
-const commands: readonly [string, CommandKind, Uint8Array, boolean][] = [
-  ["a put", CommandKind.put, Uint8Array.of(), true],
-  ["a new user", CommandKind.auth, Uint8Array.of(AuthAction.userAdd), true],
-  ["the lease of a client", CommandKind.leaseGrant, encodeGrant(LeaseId(7n)), true],
-  ["the lease of a backup", CommandKind.leaseGrant, encodeGrant(backupLeaseId("h")), false],
-  ["a login", CommandKind.auth, Uint8Array.of(AuthAction.logIn), false],
-  ["the renewal of a token", CommandKind.auth, Uint8Array.of(AuthAction.renew), false],
-  ["a compaction", CommandKind.compact, Uint8Array.of(), false],
-];
+const raise = {
+  kind: CommandKind.raiseRevision,
+  body: encodeRestoreCompletion({ from: 2, to: 90 }),
+};
+const beginnings = {
+  "an import": () => opened({ revision: 2, isProvisional: false }),
+  "a restore": () => opened({ revision: 2, isProvisional: true }, raise),
+  "a conversion": () => opened(convertedState),
+};
+const expiry = command.expire({ term: Term(1), seen: LogIndex(1), ids: [LeaseId(7n)] });
 
-for (const [name, kind, body, isWrite] of commands) {
-  test(`${name} is ${isWrite ? "a" : "no"} write of a client, with or without users`, () => {
-    const wrapped = new AuthenticatedCommandWriter(internalCaller).write(kind, body, 1);
-    assert.equal(hasClientCommand(encodeBatch(kind, body)), isWrite);
-    assert.equal(hasClientCommand(encodeBatch(CommandKind.authenticated, wrapped)), isWrite);
+for (const [name, begin] of Object.entries(beginnings)) {
+  test(`after ${name}, the opening entry and expired leases are no writes of clients`, () => {
+    const machine = begin();
+    const { revision } = machine.applier;
+    assert.equal(hasWrites(machine), false);
+
+    machine.do(expiry);
+    assert.equal(machine.applier.revision, revision + 1);
+    assert.equal(hasWrites(machine), false);
+
+    assert.match(show(machine.do(command.revoke(7n))), /^rejected/);
+    assert.equal(hasWrites(machine), false);
+  });
+
+  test(`after ${name}, a put, a deletion or a new lease counts, also after an expiry`, () => {
+    for (const write of [command.put("key"), command.delete("leased"), command.grant(8n, 60)]) {
+      const machine = begin();
+
+      machine.do(write);
+      assert.equal(hasWrites(machine), true);
+
+      machine.do(expiry);
+      assert.equal(hasWrites(machine), true);
+    }
   });
 }
