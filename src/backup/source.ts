@@ -1,7 +1,7 @@
 // The requests that a backup sends to its cluster. All but the history ID belong to etcd's API.
 import type { LeaseId } from "../base/brand.ts";
 import { emptyBytes } from "../base/bytes.ts";
-import { isUnimplemented } from "../client/callError.ts";
+import { isTimeout, isUnimplemented } from "../client/callError.ts";
 import type { Channel } from "../client/connection/channel.ts";
 import { retryWithin } from "../client/connection/retry.ts";
 import { parsed } from "../client/kv/results.ts";
@@ -118,6 +118,8 @@ export class Source {
 
   #read(path: string, request: Uint8Array, signal: AbortSignal | undefined): Promise<Uint8Array> {
     const options = { timeoutMs: requestTimeoutMs, ...(signal && { signal }) };
-    return retryWithin(options, () => this.channel.unary(path, request, options));
+    const attempt = (): Promise<Uint8Array> => this.channel.unary(path, request, options);
+    // An attempt has the whole time, and its error names the causes of an outage.
+    return retryWithin(options, attempt, (error) => !isTimeout(error));
   }
 }
