@@ -216,6 +216,14 @@ const rows: readonly Row[] = [
     flock: { status: 69 },
   },
   {
+    title: "an empty name of a program",
+    caller: `exec "\${@:1:$#-3}" ""`,
+    job: "",
+    output: "",
+    status: 127,
+    flock: { status: 69 },
+  },
+  {
     title: "a file that is no program",
     caller: `exec "\${@:1:$#-3}" /dev/null/a`,
     job: "",

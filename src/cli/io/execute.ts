@@ -63,6 +63,7 @@ export async function execute(
 ): Promise<void> {
   // The signal may have been aborted while this module was loading.
   stop?.throwIfAborted();
+  requireProgram(program);
 
   const output = onOutput ? "pipe" : "inherit";
   const [file = "", ...words] = withExactBytes([program, ...args], environment);
@@ -77,6 +78,11 @@ export async function execute(
   } catch (error) {
     throw isSystemError(error) ? explainStartError(error, program) : error;
   }
+}
+
+/** An unset variable in a script leaves the name empty. */
+export function requireProgram(program: string, exitCode?: number): void {
+  if (program === "") throw new Failure("exec: the name of the program is empty", exitCode);
 }
 
 export function terminateOnAbort(child: ChildProcess, stop: AbortSignal | undefined): void {

@@ -4,7 +4,13 @@ import { existsSync } from "node:fs";
 import { spawn } from "cross-spawn";
 import { Failure } from "../../admin/failure.ts";
 import { isSystemError } from "../../base/fileError.ts";
-import { explainStartError, terminateOnAbort, waitForSuccess, withExactBytes } from "./execute.ts";
+import {
+  explainStartError,
+  requireProgram,
+  terminateOnAbort,
+  waitForSuccess,
+  withExactBytes,
+} from "./execute.ts";
 import { hasNohupInput, ignoresHangup } from "./hangup.ts";
 import { findProcess } from "./processList.ts";
 import { exitCodeOf } from "./signalExit.ts";
@@ -29,6 +35,7 @@ export async function runJob(command: readonly string[], options: JobOptions): P
   const [program = ""] = command;
   // The signal may have been aborted while this module was loading.
   stop?.throwIfAborted();
+  requireProgram(program, notFoundCode);
 
   const wrapper = isUnderNohup() && existsSync(nohup) ? [nohup] : [];
   const [file = "", ...args] = [...wrapper, ...withExactBytes(command, environment)];
