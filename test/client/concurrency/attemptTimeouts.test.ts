@@ -3,7 +3,10 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { errPermissionDenied, errTimeout } from "../../../src/base/errors.ts";
 import { deadlineExceeded } from "../../../src/client/callError.ts";
-import { type Client, Cluster } from "../../../src/quorlet.ts";
+import { Client } from "../../../src/client/client.ts";
+import { asUser } from "../../../src/client/connection/authChannel.ts";
+import type { CallOptions } from "../../../src/client/connection/channel.ts";
+import { Cluster } from "../../../src/quorlet.ts";
 import { interceptClient } from "../interceptedClient.ts";
 
 const ttl = 3_600;
@@ -17,10 +20,7 @@ after(() => cluster.close());
 const isStream = (path: string): boolean => /\/(Watch|LeaseKeepAlive)$/.test(path);
 
 const calls: Record<string, (client: Client, name: string) => Promise<unknown>> = {
-  "lease and revoke": async (client) => {
-    const lease = await client.lease({ ttl });
-    await lease.revoke();
-  },
+  lease: (client) => client.lease({ ttl }),
   withLock: (client, name) => client.withLock(name, () => {}, { ttl }),
   "lock and unlock with a given lease": async (client, name) => {
     await using lease = await client.lease({ ttl });
@@ -79,6 +79,34 @@ test("a given timeout ends a call whose attempts keep timing out", async () => {
   const options = { ttl, timeoutMs: 50 };
   await assert.rejects(client.lease(options), { reason: "deadline", maybeApplied: true });
   await assert.rejects(client.lock("late", options), { reason: "deadline", maybeApplied: false });
+});
+
+test("a revocation fails at its first timeout, so that a script ends", async () => {
+  const intercepted = interceptClient(cluster);
+  using client = intercepted.client;
+  const lease = await client.lease({ ttl });
+  const failures = [deadlineExceeded(true), deadlineExceeded(true)];
+  intercepted.failureOf = (path) => (isStream(path) ? undefined : failures.shift());
+
+  await assert.rejects(lease.revoke(), { reason: "deadline", maybeApplied: true });
+  await assert.rejects(client.revokeLease(lease.id), { reason: "deadline", maybeApplied: true });
+});
+
+test("a login that times out is repeated only within the given timeout of a call", async (t) => {
+  const real = cluster.connect();
+  const send = real.unary.bind(real);
+  let lateLogins = 2;
+  t.mock.method(real, "unary", (path: string, message: Uint8Array, options?: CallOptions) => {
+    if (!path.endsWith("/Authenticate") || lateLogins === 0) return send(path, message, options);
+    lateLogins--;
+    return Promise.reject(deadlineExceeded());
+  });
+  const channel = Object.assign(real, { header: (): void => {} });
+  using client = new Client(asUser(channel, { user: "ann", password: "secret" }));
+
+  await assert.rejects(client.get("missing"), { reason: "deadline" });
+  assert.equal(await client.get("missing", { timeoutMs: 60_000 }), undefined);
+  assert.equal(lateLogins, 0);
 });
 
 test("a grant with an unknown outcome does not set maybeApplied in the call that needs the lease", async () => {

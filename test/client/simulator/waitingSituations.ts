@@ -28,7 +28,7 @@ const forwarding: ProxyOptions = { deadStatus: 502, filter: "forwards" };
 const retiring: ProxyOptions = { ...forwarding, requestsMax: 20, memberDelayMs: 50 };
 
 const waitingCalls: readonly ((client: Client) => Promise<unknown>)[] = [
-  (client) => client.lease({ ttl: 10 }).then((lease) => lease.revoke()),
+  (client) => client.lease({ ttl: 10 }).then((lease) => lease.revoke({ timeoutMs: 300_000 })),
   (client) => client.lock("lock").then((lock) => lock.unlock()),
   (client) => client.election("election").campaign("value"),
   (client) => client.semaphore("semaphore", 2).acquire(),
