@@ -142,8 +142,10 @@ export const queueMutants: readonly Mutant[] = [
     name: "busy: jobs: a push wakes no worker",
     trap,
     file: `${jobs}/backlog.ts`,
-    find: 'folder === "jobs" || (layout.parseDueMs',
-    replace: 'folder !== "jobs" && (layout.parseDueMs',
+    // Idle workers also read again from time to time, which would hide the defect.
+    find: "mayOfferJob, waitMs)",
+    replace: "() => false, nextDueMs - realTime.wallMs())",
+    also: { file: `${jobs}/idleLine.ts`, find: "patienceMs = 2_000", replace: "patienceMs = 1e9" },
   },
   {
     name: "busy: jobs: a job that keeps returning never fails",
