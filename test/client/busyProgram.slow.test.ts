@@ -84,6 +84,7 @@ class WireOutsider implements Outsider, Disposable {
           value: type ? undefined : `${kv?.value ?? ""}`,
           revision: Number(kv?.mod_revision),
           createRevision: Number(kv?.create_revision ?? 0),
+          lease: BigInt(`${kv?.lease ?? 0}`),
         });
       }
       return this.history.revision >= revision;

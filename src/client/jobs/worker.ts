@@ -115,7 +115,7 @@ export class Worker {
           continue;
         }
 
-        // The claims of jobs that have ended are deleted before the new ones, or together with them.
+        // This lease's claims of ended jobs are deleted before the new ones, or together with them.
         await within(session.deletions.settle(), { signal });
         const count = Math.min(demand.countFree(), wanted);
         if (count <= 0) return [];

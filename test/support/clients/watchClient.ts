@@ -18,6 +18,7 @@ export interface WirePair {
   readonly mod_revision?: string;
   readonly create_revision?: string;
   readonly version?: string;
+  readonly lease?: string;
 }
 
 export interface WireWatchResponse {

@@ -6,6 +6,7 @@ export interface Change {
   readonly value: string | undefined;
   readonly revision: number;
   readonly createRevision: number;
+  readonly lease: bigint;
 }
 
 export class History<T extends Change = Change> {

@@ -246,18 +246,19 @@ class WorkRun {
     this.#checkClaimCounts(list("queue/claims/"));
   }
 
+  /** A worker that has replaced its lease may still be deleting the claims of jobs that have ended. */
   #checkClaimCounts(changes: readonly Change[]): void {
-    const holders = new Map<string, string>();
+    const holders = new Map<string, bigint>();
     for (const ofRevision of Map.groupBy(changes, ({ revision }) => revision).values()) {
-      for (const { key, value } of ofRevision) {
+      for (const { key, value, lease } of ofRevision) {
         if (value === undefined) holders.delete(key);
-        else holders.set(key, JSON.parse(value).worker);
+        else holders.set(key, lease);
       }
 
-      const byWorker = [...Map.groupBy(holders.values(), (worker) => worker).values()];
-      const hasTooMany = byWorker.some(({ length }) => length > concurrency);
+      const byLease = [...Map.groupBy(holders.values(), (lease) => lease).values()];
+      const hasTooMany = byLease.some(({ length }) => length > concurrency);
       this.#context.observer.expectUnlessFault(
-        "whether a worker has too many claims",
+        "whether a lease has too many claims",
         hasTooMany,
         false,
       );
