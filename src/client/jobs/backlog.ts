@@ -3,12 +3,13 @@
 import type { KeyStore } from "../concurrency/keyStore.ts";
 import { untilEvent } from "../concurrency/queue.ts";
 import type { KeyValue, RangeResult } from "../kv/results.ts";
-import { op } from "../kv/txn.ts";
+import { compare, op } from "../kv/txn.ts";
 import { realTime, timer } from "../platform.ts";
 import type { Watch } from "../watch/watch.ts";
 import type { WatchEvent } from "../watch/watchEvent.ts";
 import { type Layout, type Place, parseBucket } from "./layout.ts";
 import { commitOnce } from "./requests.ts";
+import { countReserve } from "./reserve.ts";
 
 /** The wall clock may jump during a wait for a delayed job. */
 const waitMsMax = 60_000;
@@ -22,6 +23,21 @@ export interface Listing {
   /** The IDs of the listed jobs that are claimed. Without `places`, all jobs are listed. */
   readonly heldIds: ReadonlySet<string>;
   readonly nextDueMs: number;
+  /** Whether a job was left out because of `Suspects`. */
+  readonly hasSkipped: boolean;
+  /** The result of `countReserve`. */
+  readonly reserve: RangeResult;
+}
+
+/**
+ * A job that has often returned may be killing its workers, or may only have run beside such a job.
+ * A worker holds one of these at a time, so that the former does not use up the latter's attempts.
+ */
+export interface Suspects {
+  /** The number of returns that makes a job a suspect. It may be infinite. */
+  readonly returnsMin: number;
+  /** The ID of the one that the worker holds. */
+  readonly heldId: string | undefined;
 }
 
 export class Backlog {
@@ -36,20 +52,22 @@ export class Backlog {
   }
 
   /** Usually takes one request. It returns no places only if no job was available. */
-  async list(wanted: number, signal: AbortSignal): Promise<Listing> {
+  async list(wanted: number, suspects: Suspects, signal: AbortSignal): Promise<Listing> {
     for (;;) {
-      const listing = await this.#read(wanted, signal);
+      const listing = await this.#read(wanted, suspects, signal);
       if (listing !== undefined) return listing;
     }
   }
 
   /** Waits until a job may have become available since an empty listing. */
-  waitForJob({ revision, heldIds, nextDueMs }: Listing, signal: AbortSignal): Promise<void> {
+  waitForJob(listing: Listing, signal: AbortSignal): Promise<void> {
+    const { revision, heldIds, nextDueMs, hasSkipped } = listing;
     const layout = this.#layout;
     const unfinished = new Set(heldIds);
 
     const mayOfferJob = ({ kind, pair: { key } }: WatchEvent): boolean => {
       const folder = layout.folderOf(key);
+      if (folder === "claims" && hasSkipped) return kind === "delete";
       if (folder === "claims") return kind === "delete" && unfinished.has(layout.idOf(folder, key));
       if (folder !== "jobs" && folder !== "not-before") return false;
 
@@ -65,34 +83,53 @@ export class Backlog {
   }
 
   /** @returns undefined if more keys must be read. */
-  async #read(wanted: number, signal: AbortSignal): Promise<Listing | undefined> {
+  async #read(
+    wanted: number,
+    suspects: Suspects,
+    signal: AbortSignal,
+  ): Promise<Listing | undefined> {
     const layout = this.#layout;
     const { due, delayed } = layout.splitByNow();
     const page = { keysOnly: true, limit: wanted + this.#extraKeys };
+    const reads = [
+      op.get(layout.all("jobs"), page),
+      op.get(due, page),
+      op.get(delayed, { keysOnly: true, limit: 1 }),
+      op.get(layout.all("claims"), { keysOnly: true }),
+      countReserve(layout),
+    ] as const;
     const txn = this.#client
       .txn()
-      .then(
-        op.get(layout.all("jobs"), page),
-        op.get(due, page),
-        op.get(delayed, { keysOnly: true, limit: 1 }),
-        op.get(layout.all("claims"), { keysOnly: true }),
-      );
+      .then(...reads)
+      .else(...reads, op.get(layout.all("tries"), page));
+    const { returnsMin, heldId } = suspects;
+    if (returnsMin <= Number.MAX_SAFE_INTEGER) {
+      txn.if(compare(layout.all("tries")).version("<", returnsMin));
+    }
     const { header, results } = await commitOnce(txn, signal);
-    const [jobs, dueJobs, next, claims] = results;
+    const [jobs, dueJobs, next, claims, reserve, tries] = results;
 
     const claimed = new Set(claims.pairs.map(({ key }) => layout.idOf("claims", key)));
     const heldIds = new Set<string>();
+    const counters = tries?.kind === "range" ? tries.pairs : [];
+    const triesById = new Map(counters.map((one) => [layout.idOf("tries", one.key), one.version]));
+    let hasSkipped = false;
     const selectUnclaimed = (
       folder: "jobs" | "not-before",
       pairs: readonly KeyValue[],
     ): Place[] => {
       // A revert can leave two notes of one job, and a transaction must not claim both.
       const places = new Map<string, Place>();
-      for (const { key } of pairs) {
+      let hasSuspect = heldId !== undefined && claimed.has(heldId);
+      for (const { key, version } of pairs) {
         const id = layout.idOf(folder, key);
+        const returnCount = folder === "jobs" ? (triesById.get(id) ?? 0) : version - 1;
+        const isSuspect = returnCount >= returnsMin;
         const isWanted = places.size < wanted && !places.has(id);
         if (claimed.has(id)) heldIds.add(id);
+        else if (isSuspect && hasSuspect) hasSkipped = true;
         else if (isWanted) places.set(id, layout.placeOf(folder, key));
+        hasSuspect ||= isSuspect && places.has(id);
       }
       return [...places.values()];
     };
@@ -116,6 +153,8 @@ export class Backlog {
       waitingCount: jobs.count + dueJobs.count - claims.count,
       heldIds,
       nextDueMs: (first && layout.parseDueMs(first.key)) ?? Infinity,
+      hasSkipped,
+      reserve,
     };
   }
 

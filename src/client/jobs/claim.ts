@@ -9,12 +9,13 @@ import { Ownership } from "../concurrency/ownership.ts";
 import { QueueKey } from "../concurrency/queueKey.ts";
 import { retryTransient, within } from "../connection/retry.ts";
 import type { FullKeyCompare } from "../kv/keyScope.ts";
-import { compare, op } from "../kv/txn.ts";
+import { compare, op, type Txn } from "../kv/txn.ts";
 import { quietTimer } from "../platform.ts";
 import { onAbort } from "../signals.ts";
 import type { Claimed } from "./claimRequest.ts";
 import { countAttempts, countClaims, type Layout, type Place, parseNote } from "./layout.ts";
-import { commitOnce, isInDoubt, pairOf } from "./requests.ts";
+import { commitOnce, commitWithRetries, isInDoubt, pairOf } from "./requests.ts";
+import { keysPerJob, putReserveKey } from "./reserve.ts";
 import type { Session } from "./session.ts";
 
 /**
@@ -29,6 +30,8 @@ export interface ClaimOwner {
   readonly client: KeyStore;
   readonly layout: Layout;
   readonly session: Session;
+  /** The keys of the reserve that are to replace the keys that the job frees. */
+  readonly owed: readonly Uint8Array[];
 }
 
 /** Returns the writes of an outcome. They must include the deletion of the counter. */
@@ -52,6 +55,7 @@ export class Claim implements LeaseDependent {
   readonly #revision: number;
   readonly #lost = new AbortController();
   readonly #watchTimer: { stop(): void };
+  #owed: readonly Uint8Array[];
   #stopWatching: (() => void) | undefined;
   /** It is kept only until it is decoded, because it shares its memory with the whole response. */
   #value: Uint8Array | undefined;
@@ -62,7 +66,7 @@ export class Claim implements LeaseDependent {
   /** Whether an attempt to commit has had an unknown outcome. */
   #isInDoubt = false;
 
-  constructor({ client, layout, session }: ClaimOwner, stored: Claimed) {
+  constructor({ client, layout, session, owed }: ClaimOwner, stored: Claimed) {
     const { place, value, counter } = stored;
     this.client = client;
     this.layout = layout;
@@ -72,6 +76,7 @@ export class Claim implements LeaseDependent {
     this.error = parseNote(counter).error;
 
     this.#session = session;
+    this.#owed = owed;
     this.#key = place.claim;
     this.#revision = stored.revision;
     this.#value = value?.value;
@@ -142,8 +147,7 @@ export class Claim implements LeaseDependent {
     this.#stopWatching?.();
     this.#session.lease.dependents.delete(this);
 
-    const deletion = op.txn(this.client.txn().if(this.#isOwn).then(op.delete(this.#key)));
-    this.#released = this.#session.release(this.#key, deletion, !this.#lost.signal.aborted);
+    this.#released = this.#delete();
     this.#released.catch(() => {});
     return this.#released;
   }
@@ -163,6 +167,17 @@ export class Claim implements LeaseDependent {
 
   get #isOwn(): Compare {
     return compare(this.#key).createRevision("=", this.#revision);
+  }
+
+  async #delete(): Promise<void> {
+    const buildDeletion = (): Txn => this.client.txn().if(this.#isOwn).then(op.delete(this.#key));
+    const [owed] = this.#owed;
+    if (owed !== undefined) {
+      const replacement = buildDeletion().then(putReserveKey(owed));
+      await commitWithRetries(replacement, this.#session.lease.lost).catch(() => {});
+    }
+
+    await this.#session.release(this.#key, op.txn(buildDeletion()), !this.#lost.signal.aborted);
   }
 
   #watch(): void {
@@ -189,13 +204,24 @@ export class Claim implements LeaseDependent {
       if (this.hasEnded && !lost.aborted) {
         throw refused(StatusCode.failedPrecondition, "the job has been released");
       }
-      isCommitted = await this.#send(await build());
+      isCommitted = await this.#sendWithOwed(await build());
     } catch (error) {
       throw this.#isInDoubt ? asMaybeApplied(error) : error;
     }
 
     void this.release();
     if (!isCommitted) throw refused(StatusCode.notFound, "the job was lost", this.#isInDoubt);
+  }
+
+  /** Adds as many keys of the reserve as the cluster accepts beside the writes. */
+  async #sendWithOwed(writes: readonly RequestOp[]): Promise<boolean> {
+    for (let count = Math.min(this.#owed.length, keysPerJob); count > 0; count--) {
+      const puts = this.#owed.slice(0, count).map(putReserveKey);
+      const isCommitted = await this.#send([...writes, ...puts]).catch(() => undefined);
+      if (isCommitted) this.#owed = this.#owed.slice(count);
+      if (isCommitted !== undefined) return isCommitted;
+    }
+    return await this.#send(writes);
   }
 
   /**

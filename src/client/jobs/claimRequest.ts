@@ -28,6 +28,8 @@ export interface ClaimParts {
   readonly client: KeyStore;
   readonly lease: bigint;
   readonly worker: string;
+  /** The keys of the reserve that the claim replaces. The request must then have one candidate. */
+  readonly borrowed: readonly Uint8Array[];
 }
 
 export interface Claimed extends Stored {
@@ -107,13 +109,14 @@ export class ClaimRequest {
   }
 
   #buildChain(index: number): Txn {
-    const { client, lease, worker } = this.#parts;
+    const { client, lease, worker, borrowed } = this.#parts;
     const { isNew, dueMs, claim, value, counter } = this.#candidates[index] as Place;
     const note = isNew ? this.#note : formatNote({ worker, dueMs });
     const txn = client.txn();
 
     txn.if(compare(claim).version("=", 0), compare(isNew ? value : counter).version(">", 0));
     txn.then(
+      ...borrowed.map((key) => op.delete(key)),
       op.put(claim, note, { lease }),
       op.put(counter, "", { ignoreValue: !isNew }),
       op.get(value),

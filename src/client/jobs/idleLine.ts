@@ -38,6 +38,12 @@ export class IdleLine {
   /** Enters the line if necessary, and waits until another listing is worthwhile. */
   async wait(listing: Listing, signal: AbortSignal): Promise<void> {
     const { client, layout, backlog } = this.#parts;
+    if (listing.hasSkipped) {
+      // The next worker may be able to take those jobs.
+      this.leave();
+      return await backlog.waitForJob(listing, signal);
+    }
+
     const { lease } = this.#session;
     const isEntering = this.#key === undefined;
     const path = `${formatNumber(listing.revision)}-${lease.id.toString(16)}`;

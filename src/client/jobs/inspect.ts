@@ -5,12 +5,13 @@ import type { RequestOp } from "../../protocol/proto/kv.ts";
 import type { KeyStore } from "../concurrency/keyStore.ts";
 import { retryTransient, type WaitOptions } from "../connection/retry.ts";
 import { keyAfter } from "../kv/requests.ts";
-import type { KeyValue } from "../kv/results.ts";
+import type { KeyValue, RangeResult } from "../kv/results.ts";
 import { compare, op, type Txn } from "../kv/txn.ts";
 import { realTime } from "../platform.ts";
 import { findUnusedId, fromPublicId, toPublicId } from "./ids.ts";
 import { countAttempts, type Layout, type Place, parseNote, type Span } from "./layout.ts";
-import { commitOnce, commitWithRetries, isInDoubt, pairOf } from "./requests.ts";
+import { commitOnce, commitWithRetries, isInDoubt, lacksSpace, pairOf } from "./requests.ts";
+import { countReserve, isPartial, keysPerJob, putReserveKey, readReserve } from "./reserve.ts";
 
 /**
  * A job is `waiting` for a worker, `active` while one holds it, `delayed` until its time, `failed`
@@ -73,6 +74,12 @@ interface Query extends Pick<JobListOptions, "after"> {
   readonly state: JobState;
   readonly limit: number;
   readonly values: boolean;
+}
+
+interface Stopped {
+  readonly failed: KeyValue | undefined;
+  readonly invalid: KeyValue | undefined;
+  readonly reserve: RangeResult;
 }
 
 /** @internal */
@@ -156,9 +163,19 @@ export class Inspector {
   /** @returns false if no such job is failed or invalid. */
   async discard(publicId: string): Promise<boolean> {
     const id = fromPublicId(publicId);
-    const { failed, invalid } = await this.#findStopped(id);
-    if (failed) return await this.#replace(failed, [op.delete(this.#layout.key("values", id))]);
-    return invalid !== undefined && (await this.#replace(invalid, []));
+    const { failed, invalid, reserve } = await this.#findStopped(id);
+    if (!failed) return invalid !== undefined && (await this.#replace(invalid, []));
+
+    const writes = [op.delete(this.#layout.key("values", id))];
+    if (!isPartial(reserve)) return await this.#replace(failed, writes);
+
+    // The failed job may occupy the space of the reserve.
+    const { missing } = await readReserve(this.#client, this.#layout, this.#signal);
+    const puts = missing.slice(0, keysPerJob).map(putReserveKey);
+    return await this.#replace(failed, [...writes, ...puts]).catch((error: unknown) => {
+      if (!lacksSpace(error)) throw error;
+      return this.#replace(failed, writes);
+    });
   }
 
   #selectSections({ state, after }: Query): Section[] {
@@ -226,13 +243,17 @@ export class Inspector {
     return layout.placeOf("not-before", layout.notBefore(id, dueMs));
   }
 
-  async #findStopped(id: string): Promise<Record<"failed" | "invalid", KeyValue | undefined>> {
+  async #findStopped(id: string): Promise<Stopped> {
     const layout = this.#layout;
     const txn = this.#client
       .txn()
-      .then(op.get(layout.key("failed-jobs", id)), op.get(layout.key("invalid", id)));
-    const [failed, invalid] = (await commitWithRetries(txn, this.#signal)).results.map(pairOf);
-    return { failed, invalid };
+      .then(
+        op.get(layout.key("failed-jobs", id)),
+        op.get(layout.key("invalid", id)),
+        countReserve(layout),
+      );
+    const [failed, invalid, reserve] = (await commitWithRetries(txn, this.#signal)).results;
+    return { failed: pairOf(failed), invalid: pairOf(invalid), reserve };
   }
 
   /** The condition keeps a repetition from affecting a job that has failed again meanwhile. */

@@ -5,7 +5,7 @@ import { createSecret } from "../platform.ts";
 import { findNextPosition, formatId, getLastJob } from "./ids.ts";
 import { formatNumber, type Layout, type Write } from "./layout.ts";
 import { commitWithRetries } from "./requests.ts";
-import { countReserve, restoreReserve } from "./reserve.ts";
+import { countReserve, lacksReserve, restoreReserve } from "./reserve.ts";
 
 /** With the count, these 60 random bits distinguish the IDs of different programs. */
 const randomCharacters = 14;
@@ -50,7 +50,7 @@ export class Preparer {
 
     try {
       const { header, results } = await commitWithRetries(txn, signal);
-      if (results[1].count === 0) await restoreReserve(this.#client, layout, signal);
+      if (lacksReserve(results[1])) await restoreReserve(this.#client, layout, signal);
 
       const next = findNextPosition(layout, header.revision, results[0]);
       this.#position = Math.max(this.#position, next);

@@ -21,7 +21,7 @@ import { onAbort } from "../signals.ts";
 import { findNextPosition, formatId, getLastJob, jobsFrom } from "./ids.ts";
 import { formatNumber, type Layout, parseNumber } from "./layout.ts";
 import { commitOnce, isInDoubt } from "./requests.ts";
-import { countReserve, hasReserve, putReserve } from "./reserve.ts";
+import { countReserve, hasReserve, lacksReserve, putReserve } from "./reserve.ts";
 
 /** A session is used for half of this time. The rest is left for repetitions. */
 const sessionTtlSec = 120;
@@ -65,7 +65,7 @@ export class Producer {
   #isRunning = false;
   /** The position of the next batch; 0 until it has been read. Each batch has its own. */
   #position = 0;
-  /** Whether the last read has found no reserve. */
+  /** Whether the last read has found the reserve incomplete. */
   #lacksReserve = false;
 
   /** @param onEnd is called when the producer must no longer be used. */
@@ -145,10 +145,10 @@ export class Producer {
     const txn = this.#client.txn().then(getLastJob(layout, this.#position), countReserve(layout));
     const { header, results } = await commitOnce(txn, this.#ended.signal);
     this.#position = findNextPosition(layout, header.revision, results[0]);
-    this.#lacksReserve = results[1].count === 0;
+    this.#lacksReserve = lacksReserve(results[1]);
   }
 
-  /** @returns the position of the jobs, or undefined if a later job exists or the reserve does not. */
+  /** @returns the position of the jobs, or undefined if a later job exists or the reserve is incomplete. */
   async #commit(
     batch: Batch,
     { testsOrder }: { testsOrder: boolean },
@@ -166,7 +166,7 @@ export class Producer {
     this.#addJobs(txn, batch, position);
     if (testsOrder) txn.if(compare(jobsFrom(layout, position)).version("=", 0));
     if (this.#lacksReserve) txn.then(...putReserve(layout));
-    else txn.if(hasReserve(layout));
+    else txn.if(...hasReserve(layout));
 
     const result = await commitOnce(txn, this.#ended.signal);
     this.#position = Math.max(position + 1, result.header.revision);
@@ -174,7 +174,7 @@ export class Producer {
     if (!result.succeeded) {
       const [producer, last, reserve] = result.results;
       this.#position = Math.max(this.#position, findNextPosition(layout, 0, last));
-      this.#lacksReserve = reserve.count === 0;
+      this.#lacksReserve = lacksReserve(reserve);
 
       const [stored] = producer.pairs;
       if ((stored?.version ?? 0) === session.version) return undefined;

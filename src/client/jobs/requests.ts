@@ -1,5 +1,5 @@
 // Sends the transactions of a queue, and classifies their errors.
-import { EtcdError, isPrefixQuota, StatusCode } from "../../base/errors.ts";
+import { EtcdError, isPrefixQuota, isPrefixQuotaOfKeys, StatusCode } from "../../base/errors.ts";
 import { CallError } from "../callError.ts";
 import { retryTransient } from "../connection/retry.ts";
 import type { KeyValue, TxnOpResult } from "../kv/results.ts";
@@ -11,6 +11,9 @@ export const isInDoubt = (error: unknown): boolean =>
 
 export const isQuotaFull = (error: unknown): boolean =>
   error instanceof EtcdError && isPrefixQuota(error);
+
+export const isKeyQuotaFull = (error: unknown): boolean =>
+  error instanceof EtcdError && isPrefixQuotaOfKeys(error);
 
 /** Whether a quota, the store or a disk is full. */
 export const lacksSpace = (error: unknown): boolean =>

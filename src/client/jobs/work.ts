@@ -10,11 +10,12 @@ import { quietTimer } from "../platform.ts";
 import { anyOf, onAbort } from "../signals.ts";
 import { nameFailure } from "../unaryCall.ts";
 import { warnOnce } from "../warnOnce.ts";
+import type { Listing } from "./backlog.ts";
 import type { Claim } from "./claim.ts";
 import { type Job, type JobSettings, openJob } from "./job.ts";
 import { type Failure, fail, finish } from "./outcomes.ts";
 import { isQuotaFull, lacksSpace } from "./requests.ts";
-import { restoreReserve } from "./reserve.ts";
+import { lacksReserve, restoreReserve } from "./reserve.ts";
 import { Worker, type WorkerParts, type WorkerSettings } from "./worker.ts";
 
 /** So many jobs whose failure the cluster refuses to store stay claimed without using a handler. */
@@ -45,11 +46,11 @@ export class WorkLoop<T> {
   /** The number of jobs that have no outcome yet. */
   #openCount = 0;
   #parkedCount = 0;
-  /** Producers in other languages keep no reserve. */
-  #mayLackReserve = true;
+  /** Whether a quota has refused a claim since this worker restored the reserve. */
+  #wasQuotaFull = false;
 
   constructor(parts: WorkerParts, settings: WorkSettings<T>) {
-    const { name, ttl, concurrency, signal } = settings;
+    const { name, ttl, concurrency, attemptsMax, signal } = settings;
     const { onError = (error) => warnOfWorker(parts, error) } = settings;
     this.#parts = parts;
     this.#settings = settings;
@@ -58,12 +59,13 @@ export class WorkLoop<T> {
       name,
       ttl,
       concurrency,
+      attemptsMax,
       grantTimeoutMs,
       onRetry: (error) => {
-        this.#mayLackReserve ||= isQuotaFull(error);
+        this.#wasQuotaFull ||= isQuotaFull(error);
         this.#report(error);
       },
-      onIdle: (idleSignal) => this.#keepReserve(idleSignal),
+      onListed: (listing, listSignal) => this.#keepReserve(listing, listSignal),
     });
 
     const steps = {
@@ -166,12 +168,14 @@ export class WorkLoop<T> {
     dispose();
   }
 
-  async #keepReserve(signal: AbortSignal): Promise<void> {
-    if (!this.#mayLackReserve) return;
+  /** Producers in other languages keep no reserve. */
+  async #keepReserve({ places, reserve }: Listing, signal: AbortSignal): Promise<void> {
+    const isInUse = places.length > 0 && (this.#wasQuotaFull || reserve.count > 0);
+    if (isInUse || !lacksReserve(reserve)) return;
 
     try {
       await restoreReserve(this.#parts.client, this.#parts.layout, signal);
-      this.#mayLackReserve = false;
+      this.#wasQuotaFull = false;
     } catch (error) {
       if (!lacksSpace(error)) throw error;
     }

@@ -8,13 +8,19 @@ import { Backoff, isTransient, pause, within } from "../connection/retry.ts";
 import type { Duration } from "../duration.ts";
 import { op } from "../kv/txn.ts";
 import { anyOf } from "../signals.ts";
-import type { Backlog, Listing } from "./backlog.ts";
+import type { Backlog, Listing, Suspects } from "./backlog.ts";
 import { Claim } from "./claim.ts";
 import { type Claimed, ClaimRequest, claimJobsMax } from "./claimRequest.ts";
 import { IdleLine } from "./idleLine.ts";
 import type { Layout } from "./layout.ts";
-import { commitOnce, commitWithRetries, isInDoubt, isQuotaFull } from "./requests.ts";
-import { deleteReserve } from "./reserve.ts";
+import {
+  commitOnce,
+  commitWithRetries,
+  isInDoubt,
+  isKeyQuotaFull,
+  isQuotaFull,
+} from "./requests.ts";
+import { deleteReserve, isPartial, readReserve } from "./reserve.ts";
 import { Session } from "./session.ts";
 
 /** What the workers of one `Queue` object share. */
@@ -34,12 +40,13 @@ export interface WorkerSettings {
   readonly ttl: number | Duration;
   /** The number of jobs that it may hold at a time. */
   readonly concurrency: number;
+  readonly attemptsMax: number;
   /** Limits an attempt to grant a lease, so that an outage is reported. */
   readonly grantTimeoutMs?: number;
   /** Receives the errors after which it tries again. */
   readonly onRetry: (error: unknown) => void;
-  /** Called whenever it has found no job. */
-  readonly onIdle?: (signal: AbortSignal) => Promise<void>;
+  /** Called for each listing. */
+  readonly onListed?: (listing: Listing, signal: AbortSignal) => Promise<void>;
 }
 
 export interface Demand {
@@ -51,6 +58,13 @@ export interface Demand {
   readonly claimSignal: AbortSignal | undefined;
 }
 
+interface Attempt {
+  readonly listing: Listing;
+  readonly count: number;
+  readonly demand: Demand;
+  readonly borrowed: readonly Uint8Array[];
+}
+
 export class Worker {
   readonly #parts: WorkerParts;
   readonly #settings: WorkerSettings;
@@ -59,6 +73,9 @@ export class Worker {
   #batchMax = claimJobsMax;
   /** Whether a claim has had an unknown outcome. Other requests have no effect on the jobs. */
   #mayHaveClaimed = false;
+  /** The number of claims in a row that a quota of keys has refused. */
+  #refusalCount = 0;
+  #suspect: Claim | undefined;
 
   constructor(parts: WorkerParts, settings: WorkerSettings) {
     this.#parts = parts;
@@ -87,6 +104,14 @@ export class Worker {
     await within(this.#session.retire(), { timeoutMs: leaveMsMax }).catch(() => {});
   }
 
+  get #suspects(): Suspects {
+    const { attemptsMax, concurrency } = this.#settings;
+    return {
+      returnsMin: concurrency > 1 ? Math.ceil(attemptsMax / 2) : Infinity,
+      heldId: this.#suspect?.hasEnded ? undefined : this.#suspect?.place.id,
+    };
+  }
+
   async #ensureSession(signal: AbortSignal | undefined): Promise<Session> {
     if (this.#session?.isUsable) return this.#session;
     this.#session?.retire().catch(() => {});
@@ -107,29 +132,37 @@ export class Worker {
       for (;;) {
         const wanted = Math.min(this.#settings.concurrency, this.#batchMax);
         session.deletions.pause();
-        const listing = await backlog.list(wanted + this.#parts.spareCount, signal);
+        const suspects = this.#suspects;
+        const listing = await backlog.list(wanted + this.#parts.spareCount, suspects, signal);
+        await this.#settings.onListed?.(listing, signal);
         if (listing.places.length === 0) {
           session.deletions.resume();
-          await this.#settings.onIdle?.(signal);
           await line.wait(listing, signal);
           continue;
         }
 
+        const { borrowed, owed } = await this.#planReserve(listing, signal);
         // This lease's claims of ended jobs are deleted before the new ones, or together with them.
         await within(session.deletions.settle(), { signal });
         const count = Math.min(demand.countFree(), wanted);
         if (count <= 0) return [];
         void line.wakeOthers(listing.waitingCount - count);
 
-        const claimed = await this.#send(session, line, { listing, count, demand });
-        if (claimed.length > 0) {
-          return claimed.map((stored) => new Claim({ client, layout, session }, stored));
-        }
+        const claimed = await this.#send(session, line, { listing, count, demand, borrowed });
+        if (claimed.length === 0) continue;
+
+        const owner = { client, layout, session, owed };
+        const claims = claimed.map((stored) => new Claim(owner, stored));
+        const suspect = claims.find(({ returnCount }) => returnCount >= suspects.returnsMin);
+        this.#suspect = suspect ?? this.#suspect;
+        this.#refusalCount = 0;
+        return claims;
       }
     } catch (error) {
       // A request that arrives late could write a key that nobody would delete.
       if (isInDoubt(error) || isLeaseGone(error)) session.retire().catch(() => {});
-      if (isQuotaFull(error)) await deleteReserve(client, layout, signal).catch(() => {});
+      if (isKeyQuotaFull(error)) this.#refusalCount++;
+      else if (isQuotaFull(error)) await deleteReserve(client, layout, signal).catch(() => {});
       throw explainByLeaseLoss(error, session.lease);
     } finally {
       line.leave();
@@ -138,17 +171,30 @@ export class Worker {
     }
   }
 
+  /** Selects the keys of the reserve that the next claim replaces, and those that it restores. */
+  async #planReserve(
+    { places, reserve }: Listing,
+    signal: AbortSignal,
+  ): Promise<Record<"borrowed" | "owed", readonly Uint8Array[]>> {
+    if (this.#refusalCount === 0 && !isPartial(reserve)) return { borrowed: [], owed: [] };
+
+    const { present, missing } = await readReserve(this.#parts.client, this.#parts.layout, signal);
+    // Only a job's first claim creates its counter, which the listing does not show.
+    const borrowed = present.slice(0, Math.min(this.#refusalCount, places[0]?.isNew ? 2 : 1));
+    return { borrowed, owed: [...borrowed, ...missing] };
+  }
+
   async #send(
     { lease, deletions }: Session,
     line: IdleLine,
-    { listing, count, demand }: { listing: Listing; count: number; demand: Demand },
+    { listing, count, demand, borrowed }: Attempt,
   ): Promise<Claimed[]> {
     const parts = this.#parts;
     const { client } = parts;
-    const claimParts = { client, lease: lease.id, worker: this.#settings.name };
+    const claimParts = { client, lease: lease.id, worker: this.#settings.name, borrowed };
     const carried = deletions.carry();
     const candidates = listing.places
-      .slice(0, count + parts.spareCount)
+      .slice(0, borrowed.length > 0 ? 1 : count + parts.spareCount)
       .filter(({ claim }) => !carried.includes(claim));
     const request = new ClaimRequest(claimParts, candidates, count);
     const cleanup = client.txn().then(...carried.operations, ...line.buildLeave());

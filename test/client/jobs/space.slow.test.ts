@@ -5,7 +5,7 @@ import { errNoLeader, errNoSpace, errPermissionDenied } from "../../../src/base/
 import { type Client, Cluster, type Job } from "../../../src/quorlet.ts";
 import { retryTransient, turnsUntil } from "../../support/turns.ts";
 import { interceptClient } from "../interceptedClient.ts";
-import { finishJobs, long, startWork, untilKeyCount } from "./support.ts";
+import { finishJobs, interceptCommits, long, startWork, untilKeyCount } from "./support.ts";
 
 let cluster: Cluster;
 let client: Client;
@@ -64,6 +64,67 @@ test("work keeps room for itself beside plain puts, and reports the full quota",
   await worker.stop();
 
   assert.match(`${worker.errors[0]}`, /quota exceeded/);
+});
+
+/** Runs a worker whose producer refills the quota with plain puts after each of its requests. */
+async function workBesidePuts(
+  name: string,
+  handle: (job: Job<string>) => unknown,
+  attemptsMax = 15,
+) {
+  let putCount = 0;
+  const refill = () => fill(() => client.put(`${name}/jobs/${1_000 + putCount++}`, "job"));
+  await client.quotas.set(`${name}/`, { keys: 20 });
+  await client.put(`${name}/jobs/0`, "job");
+
+  const other = cluster.client();
+  interceptCommits(other, async ({ results }) => {
+    if (results.some(({ kind }) => kind !== "range")) await refill();
+  });
+  const queue = other.queue(name);
+  return { queue, worker: startWork(queue, handle, { concurrency: 3, attemptsMax }) };
+}
+
+test("plain puts cannot take the room that a worker needs in a quota of keys", async () => {
+  let doneCount = 0;
+  const { worker } = await workBesidePuts("refilled", () => doneCount++);
+
+  await turnsUntil(() => doneCount >= 8, "jobs are finished");
+  await worker.stop();
+});
+
+test("a quota of keys that plain puts keep full drains once the handler stops failing", async () => {
+  let runCount = 0;
+  const { worker } = await workBesidePuts("recovering", async (job) => {
+    runCount++;
+    if (runCount <= 5) await job.fail("the service is down", { delay: 0 });
+  });
+
+  await turnsUntil(() => runCount >= 14, "jobs are finished");
+  await worker.stop();
+});
+
+test("discarding the failed jobs that have used up the reserve lets a worker continue", async () => {
+  const { queue, worker } = await workBesidePuts("discarding", () => assert.fail("refused"), 1);
+
+  await untilKeyCount(client, "discarding/failed-jobs/", 3);
+  await untilKeyCount(client, "discarding/claims/", 0);
+
+  const [failed] = await queue.list("failed");
+  await queue.discard(failed?.id ?? "");
+
+  await untilKeyCount(client, "discarding/failed-jobs/", 4);
+  await worker.stop();
+});
+
+test("a queue drains although its quota of keys was set below its size", async () => {
+  const queue = client.queue("lowered");
+  for (let count = 0; count < 4; count++) await queue.push("job");
+  await client.quotas.set("lowered/", { keys: 1 });
+
+  const worker = startWork(queue, () => {});
+  await untilKeyCount(client, "lowered/jobs/", 0);
+  await worker.stop();
 });
 
 test("a quota of bytes drains as the history is compacted, although a failure does not fit", async () => {

@@ -199,6 +199,29 @@ withSpaces(({ newSpace, join }) => {
     assert.match(failed?.error ?? "", /without a result/);
   });
 
+  test("jobs that have often returned together do not share another crash", async () => {
+    const client = newSpace();
+    const queue = client.queue("q");
+    await pushAll(queue, ["fatal", "innocent", "new"]);
+    const returned = [await queue.take(long), await queue.take(long)];
+    for (const job of returned) await job.release();
+
+    const options = { concurrency: 4, attemptsMax: 2 };
+    const { jobs, ends, untilStarted, worker } = startHolding(queue, options);
+    await untilStarted(2);
+    const [waiting] = await queue.list("waiting", { values: true });
+    assert.deepEqual([waiting?.id, waiting?.attempts], [returned[1]?.id, 1]);
+
+    ends[0]?.();
+    await untilStarted(3);
+    for (const end of ends) end();
+    await worker.stop();
+    assert.deepEqual(
+      jobs.map(({ value }) => value),
+      ["fatal", "new", "innocent"],
+    );
+  });
+
   test("a job whose own done was rejected fails, even if the handler ignores that", async () => {
     const client = newSpace();
     const queue = client.queue("q");
