@@ -43,6 +43,7 @@ const checked = {
   HelperOptions: acceptsUndefined<api.HelperOptions>(),
   HistoryOptions: acceptsUndefined<api.HistoryOptions>(),
   IncrementOptions: acceptsUndefined<api.IncrementOptions>(),
+  JobListOptions: acceptsUndefined<api.JobListOptions>(),
   LeadOptions: acceptsUndefined<api.LeadOptions>(),
   LeaseOptions: acceptsUndefined<api.LeaseOptions>(),
   LockOptions: acceptsUndefined<api.LockOptions>(),
@@ -64,6 +65,7 @@ const checked = {
   ViewOptions: acceptsUndefined<api.ViewOptions<string>>(),
   WaitOptions: acceptsUndefined<api.WaitOptions>(),
   WatchOptions: acceptsUndefined<api.WatchOptions>(),
+  WorkOptions: acceptsUndefined<api.WorkOptions>(),
   WriteOptions: acceptsUndefined<api.WriteOptions>(),
 };
 

@@ -62,7 +62,7 @@ export function formatJobLines(state: JobState, job: JobInfo, columns: number): 
       rest.splice(textLinesMax - 1, Infinity, `… (${stringToBytes(text).length} bytes)`);
     }
     lines.push(`  ${label}:`.padEnd(textIndent.length) + first);
-    lines.push(...rest.map((line) => textIndent + line));
+    for (const line of rest) lines.push(textIndent + line);
   }
   return lines;
 }
