@@ -18,6 +18,7 @@ import {
   type DefragmentFacts,
   type DefragmentReason,
   estimateSparseCopy,
+  isUrgent,
   planDefragmentation,
 } from "./defragmentPolicy.ts";
 import type { DiskLimit } from "./diskLimit.ts";
@@ -163,7 +164,7 @@ export class AutoDefragment {
       },
     };
     defragment.add(completion, {
-      isOptional: reason === "sparse",
+      isOptional: !isUrgent(reason),
       keptFreeBytes: (freeBytes) =>
         Math.max(freeBytesMin, computeCopyReserveBytes(spaceRules, freeBytes)),
     });

@@ -68,10 +68,14 @@ export interface DefragmentFailure {
 }
 
 /**
- * Only "sparse" is optional: it stops no writes, gives way to a download, and its failure delays no
- * other reason.
+ * A run for "sparse" only returns free pages, and stops no writes. One for "gaps" may stop them while
+ * it copies, because they could otherwise stop for good.
  */
-export type DefragmentReason = "sparse" | "reserve" | "quota";
+export type DefragmentReason = "sparse" | "gaps" | "reserve" | "quota";
+
+/** Any other run gives way to a download, and its failure does not delay a run for the quota. */
+export const isUrgent = (reason: DefragmentReason): boolean =>
+  reason === "reserve" || reason === "quota";
 
 export interface DefragmentPlan {
   readonly start: DefragmentReason | undefined;
@@ -87,7 +91,7 @@ export function planDefragmentation(rules: SpaceRules, facts: DefragmentFacts): 
     failure !== undefined &&
     failure.agoMs < rules.ms.retry &&
     size.inUseBytes >= retryShare * failure.inUseBytes;
-  if (isPaused && failure.reason !== "sparse") {
+  if (isPaused && isUrgent(failure.reason)) {
     return { start: undefined, quotaCreditBytes: 0, freeBytesMin: 0 };
   }
 
@@ -102,6 +106,9 @@ export function planDefragmentation(rules: SpaceRules, facts: DefragmentFacts): 
     if (disk.isAtReserve) return plan("reserve");
 
     const usedBytes = size.inUseBytes + facts.unwrittenBytes;
+    // Writes cannot reuse the gaps in used pages, and at the reserve the copy may no longer fit.
+    if (size.inUseBytes - sparse.copyBytes >= disk.limitBytes - usedBytes) return plan("gaps");
+
     const unusedBytes = size.allocatedBytes - usedBytes;
     const freeBytesMin = computeFreeBytesMin(rules, disk, { usedBytes, unusedBytes });
     const leftBytes = disk.free.storeBytes - sparse.copyBytes;

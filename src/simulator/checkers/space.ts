@@ -25,8 +25,9 @@ const withinUs = 20_000_000;
 /** The free space for each member is up to twice this, in addition to twice its data. */
 const roomBytesMin = 200 * kib;
 const bytesPerWrite = 4_000;
-/** With less free space, a store of 4 KiB or more may count its reserve as taken. */
-const neededBytesPerMember = 17 * kib;
+/** The reserve of each member is a segment and this. A smaller store has none. */
+const reserveMarginBytes = 32 * kib;
+const limitedStoreBytesMin = 4 * kib;
 
 /** A stop that passes has ended after two measurements of the disk. */
 const lastingStopUs = 2_500_000;
@@ -83,6 +84,17 @@ const usersOf = (volume: Volume, members: readonly SimMember[]): readonly Volume
 
 const shareOf = (volume: Volume, members: readonly SimMember[]): number =>
   volume.sizeBytes / usersOf(volume, members).length;
+
+/** Writes stop below a third of the reserve, and a copy leaves each member 1 KiB more. */
+function computeNeededBytes(
+  { volume, fileBytes }: VolumeUser,
+  members: readonly SimMember[],
+): number {
+  const stores = usersOf(volume, members).length;
+  const usualBytes = stores * (volume.segmentBytes + reserveMarginBytes);
+  const reserveBytes = Math.min(usualBytes, (fileBytes + volume.freeBytes) / 2);
+  return reserveBytes / 3 + stores * kib;
+}
 
 function shrink(volume: Volume, members: readonly SimMember[], random: Prng): void {
   volume.sizeBytes = volume.usedBytes;
@@ -193,8 +205,9 @@ class FullDisks {
       const { fileBytes, volume } = filesOf(member);
       const status = member.member?.service.status();
       const usedBytes = status?.dbSizeInUseBytes ?? Infinity;
-      const neededBytes = neededBytesPerMember * usersOf(volume, members).length;
-      const mayStopWrites = usedBytes >= 4 * kib && volume.freeBytes - usedBytes < neededBytes;
+      const neededBytes = computeNeededBytes(filesOf(member), members);
+      const mayStopWrites =
+        usedBytes >= limitedStoreBytesMin && volume.freeBytes - usedBytes < neededBytes;
       if (mayStopWrites && status?.isAtDiskReserve !== true) return false;
 
       const isTight = volume.freeBytes < 100 * kib && volume.freeBytes > 3 * usedBytes;

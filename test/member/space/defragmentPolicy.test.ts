@@ -5,6 +5,7 @@ import {
   type DefragmentFacts,
   type DefragmentReason,
   estimateSparseCopy,
+  fitsCopy,
   planDefragmentation,
 } from "../../../src/member/space/defragmentPolicy.ts";
 import { spaceRules } from "../../../src/member/space/spaceRules.ts";
@@ -60,6 +61,7 @@ test("a defragmentation starts for the right reason", () => {
     ...buildFacts({ free, used: copy, file: 500, stores: 3 }),
     ...sparse(copy, 0),
   });
+  const withGaps = (free: number) => ({ ...buildFacts({ free, used: 190 }), ...sparse(60, 60) });
   const nearQuota = { quota: buildQuota(400, 420) };
   const failed = (reason: DefragmentReason, minutes: number) => ({
     failure: { reason, agoMs: minutes * minuteMs, inUseBytes: 400 * mib },
@@ -75,10 +77,13 @@ test("a defragmentation starts for the right reason", () => {
     [shared(111, 60), "sparse", "a tight disk has no wait"],
     [shared(100, 60), undefined, "the copy would take the reserve of three members"],
     [shared(40, 20), "reserve", "writes have stopped anyway"],
+    [withGaps(100), "gaps", "the copy would not fit once the store has grown"],
+    [withGaps(200), "sparse", "more space is left than the gaps hold"],
     [nearQuota, "quota", "gaps may fill the quota"],
     [{ ...nearQuota, gapBytes: 0 }, undefined, "there are none"],
     [{ ...nearQuota, denseBytes: 390 * mib }, undefined, "little has changed since the last run"],
     [{ ...nearQuota, ...failed("sparse", 1) }, "quota", "an optional failure delays nothing"],
+    [{ ...nearQuota, ...failed("gaps", 1) }, "quota", "neither does one for gaps"],
     [{ ...nearQuota, ...failed("quota", 9) }, undefined, "any other does"],
     [{ ...nearQuota, ...failed("quota", 10) }, "quota", "for ten minutes"],
   ];
@@ -106,4 +111,21 @@ test("an optional defragmentation never stops the writes, even if its copy excee
     }
   }
   assert.ok(runs > 10_000, `${runs} runs`);
+});
+
+test("the care for running writes never costs half of the space that a copy would leave them", () => {
+  let limitedRuns = 0;
+  for (const store of listStores()) {
+    const copy = store.used / 4;
+    for (const free of freeSizes.filter((one) => fitsCopy(spaceRules, copy * mib, one * mib))) {
+      const facts = { ...buildFacts({ ...store, free }), ...sparse(copy, Infinity) };
+      const { start, freeBytesMin } = planDefragmentation(spaceRules, facts);
+      if (start !== undefined && freeBytesMin === 0) continue;
+
+      limitedRuns++;
+      const limit = buildDisk({ ...store, free }).limitBytes / mib;
+      if (limit - store.used < (limit - copy) / 2) assert.fail(JSON.stringify({ ...store, free }));
+    }
+  }
+  assert.ok(limitedRuns > 1_000, `${limitedRuns} runs`);
 });
