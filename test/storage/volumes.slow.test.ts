@@ -132,6 +132,29 @@ test("a queued append to a full btrfs gets the space of the ballast file", async
   log.close();
 });
 
+test("a log that opens on a nearly full btrfs accepts appends, and completes its ballast later", async (t) => {
+  const disk = SmallDisk.mount(t, "btrfs", 128);
+  if (disk === undefined) return;
+  const directory = path.join(disk.path, "log");
+  // btrfs frees no part of an extent, so `fill` cannot leave an exact amount.
+  const other = path.join(disk.path, "other");
+  fs.writeFileSync(other, Buffer.alloc(measureFreeBytes(disk.path) - 12 * mib), { flush: true });
+  const readBallastBytes = (): number => {
+    const name = fs.readdirSync(directory).find((one) => one.startsWith("ballast"));
+    return fs.statSync(path.join(directory, name ?? "missing")).size;
+  };
+
+  const log = new FsLogDisk(directory);
+  assert.equal(log.isOutOfAppendSpace, false);
+  assert.equal(readBallastBytes(), 2 * mib);
+
+  fs.rmSync(other);
+  execFileSync("sync", ["-f", disk.path]);
+  await finished((done) => log.prepare(mib, true, done));
+  assert.equal(readBallastBytes(), 8 * mib);
+  log.close();
+});
+
 /** Each puts another folder in the place of the store's. */
 const separations = {
   "a link to another disk": (directory: string, disk: SmallDisk): void =>
