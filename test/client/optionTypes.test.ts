@@ -38,6 +38,7 @@ const checked = {
   CallOptions: acceptsUndefined<api.CallOptions>(),
   ClientOptions: acceptsUndefined<api.ClientOptions>(),
   ConnectOptions: acceptsUndefined<api.ConnectOptions>(),
+  DelayOptions: acceptsUndefined<api.DelayOptions>(),
   DeleteOptions: acceptsUndefined<api.DeleteOptions>(),
   FollowOptions: acceptsUndefined<api.FollowOptions>(),
   HelperOptions: acceptsUndefined<api.HelperOptions>(),
