@@ -3,6 +3,7 @@
 import type { Disturbance } from "../trial.ts";
 import { faults } from "./faults.ts";
 import { locks } from "./locks.ts";
+import { queues } from "./queues.ts";
 import { readers } from "./readers.ts";
 import { teams } from "./teams.ts";
 import { watchers } from "./watchers.ts";
@@ -13,7 +14,7 @@ const none: Disturbance = {
   summary: "Only the ordinary clients run.",
   run: (trial) => trial.check(),
 };
-const rows = [none, ...locks, ...watchers, ...readers, ...writers, ...teams, ...faults];
+const rows = [none, ...locks, ...queues, ...watchers, ...readers, ...writers, ...teams, ...faults];
 
 /** In an order that needs few clusters. */
 export const disturbances: readonly Disturbance[] = [
