@@ -121,7 +121,10 @@ test("dev --seed creates the keys of a snapshot, except those with a lease", asy
   );
   t.after(() => seeded.close());
 
-  assert.match(lines.join("\n"), /lease are left out: 1\nSeeded from .*: 794 written/);
+  assert.match(
+    lines.join("\n"),
+    /lease are left out: 1\nSeeded from .*: 794 written, 1 skipped \(1 with/,
+  );
   assert.deepEqual(
     await quorlet("export", `--endpoints=${seeded.endpoints}`),
     await quorlet("export", "--skip-leased", "--from-snapshot", saved),

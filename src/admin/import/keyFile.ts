@@ -51,7 +51,7 @@ export function buildKeyFile(keyValues: Iterable<KeyValue>): KeyFile {
   }
 
   const warnings = leased > 0 ? [`keys with a lease are left out: ${leased}`] : [];
-  return { pairs: withoutLeased(all), largest, warnings };
+  return { pairs: withoutLeased(all), largest, warnings, leftOut: leased };
 }
 
 interface ImportOptions {

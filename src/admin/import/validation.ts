@@ -6,7 +6,12 @@ import { fileErrorReason } from "../../base/fileError.ts";
 import { escapeControls } from "../../base/text/controlCharacters.ts";
 import type { Client } from "../../client/client.ts";
 import { quoteKey } from "../../client/kv/requests.ts";
-import { type FilePair, leasedWarning, withoutLeased } from "../../client/kv/transfer.ts";
+import {
+  type FilePair,
+  type ImportCounts,
+  leasedWarning,
+  withoutLeased,
+} from "../../client/kv/transfer.ts";
 import { compare, op } from "../../client/kv/txn.ts";
 import { ExitCode, Failure } from "../failure.ts";
 import type { FormatName } from "./formatNames.ts";
@@ -18,6 +23,8 @@ export interface KeyFile {
   readonly pairs: Iterable<FilePair>;
   readonly largest: FilePair | undefined;
   readonly warnings: readonly string[];
+  /** The number of keys that `pairs` omits because of their leases. */
+  readonly leftOut: number;
 }
 
 export interface CountedKeyFile extends KeyFile {
@@ -96,16 +103,27 @@ export function parseKeyFile(
     warnings.push(`--prefix is added to each key; keys that already start with it: ${prefixed}`);
   }
 
-  const file = { pairs: skipLeased ? withoutLeased(pairs) : pairs, largest, warnings };
+  const leftOut = skipLeased ? leased : 0;
+  const file = { pairs: skipLeased ? withoutLeased(pairs) : pairs, largest, warnings, leftOut };
   return { ...(prefix.length === 0 ? file : withPrefix(file, prefix)), count, leased };
 }
 
-function withPrefix({ pairs, largest, warnings }: KeyFile, prefix: Uint8Array): KeyFile {
+/** Accounts for every key of the file. */
+export function summarizeImport(
+  { written, kept }: ImportCounts,
+  { leftOut }: KeyFile,
+  format: (count: number) => string = String,
+): string {
+  const summary = `${format(written)} written, ${format(kept + leftOut)} skipped`;
+  return leftOut > 0 ? `${summary} (${format(leftOut)} with a lease)` : summary;
+}
+
+function withPrefix({ pairs, largest, ...rest }: KeyFile, prefix: Uint8Array): KeyFile {
   const moved = (pair: FilePair): FilePair => ({ ...pair, key: joinBytes([prefix, pair.key]) });
   const all = repeatable(function* () {
     for (const pair of pairs) yield moved(pair);
   });
-  return { pairs: all, largest: largest && moved(largest), warnings };
+  return { ...rest, pairs: all, largest: largest && moved(largest) };
 }
 
 /** Only the server knows its size limit, so send it a put that is never executed. */

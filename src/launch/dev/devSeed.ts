@@ -3,7 +3,7 @@
 import { Failure } from "../../admin/failure.ts";
 import { buildKeyFile, importKeyFile, readKeyFile } from "../../admin/import/keyFile.ts";
 import { withSnapshot } from "../../admin/import/snapshot.ts";
-import type { KeyFile } from "../../admin/import/validation.ts";
+import { type KeyFile, summarizeImport } from "../../admin/import/validation.ts";
 import { defaultRequestLimits } from "../../base/requestLimits.ts";
 import { StartError } from "../../base/startError.ts";
 import { Client } from "../../client/client.ts";
@@ -34,8 +34,8 @@ export async function startSeeded(
     cluster = await Cluster.start({ ...options, awaitsSeed: true });
     // The first file to write a key determines its value.
     for (const { path, file } of seeds.toReversed()) {
-      const { written, kept } = await cluster.asOwner((channel) => seed(new Client(channel), file));
-      print(`Seeded from ${path}: ${written} written, ${kept} skipped.`);
+      const counts = await cluster.asOwner((channel) => seed(new Client(channel), file));
+      print(`Seeded from ${path}: ${summarizeImport(counts, file)}.`);
     }
     cluster.markSeeded();
     return cluster;

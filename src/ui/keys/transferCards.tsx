@@ -8,6 +8,7 @@ import {
   checkAccepted,
   parseKeyFile,
   type ReadOptions,
+  summarizeImport,
 } from "../../admin/import/validation.ts";
 import { errorMessage } from "../../base/builtins.ts";
 import { fromLatin1 } from "../../base/bytes.ts";
@@ -83,11 +84,10 @@ export function ImportCard({ session: { client } }: { readonly session: Session 
     const text = `Import ${counted(total, "key")}? Existing keys with the same names lose their values and their leases.`;
     if (overwrites && !(await ask({ text, verb: "overwrite" }))) return;
 
-    const plan = { total, leased: parsed.count - total };
-    report(describeProgress({ written: 0, kept: 0 }, plan));
+    report(describeProgress({ written: 0, kept: 0 }, parsed));
     if (parsed.largest !== undefined) await checkAccepted(client, parsed.largest, { overwrites });
     for await (const counts of importPairs(client, parsed.pairs, { overwrites })) {
-      report(describeProgress(counts, plan));
+      report(describeProgress(counts, parsed));
     }
   }
 
@@ -114,18 +114,9 @@ export function ImportCard({ session: { client } }: { readonly session: Session 
   );
 }
 
-interface ImportPlan {
-  /** The keys that are sent to the cluster. */
-  readonly total: number;
-  /** The keys that are skipped because of their leases. */
-  readonly leased: number;
-}
-
-function describeProgress({ written, kept }: ImportCounts, { total, leased }: ImportPlan): string {
-  let done = `${numberText(written)} written, ${numberText(kept + leased)} skipped`;
-  if (leased > 0) done += ` (${numberText(leased)} with a lease)`;
-
-  const remaining = total - written - kept;
+function describeProgress(counts: ImportCounts, file: CountedKeyFile): string {
+  const done = summarizeImport(counts, file, numberText);
+  const remaining = file.count - file.leftOut - counts.written - counts.kept;
   return remaining > 0 ? `${done}, ${numberText(remaining)} remaining.` : `${done}.`;
 }
 

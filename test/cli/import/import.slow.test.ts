@@ -329,7 +329,10 @@ test("keys with a lease are imported only if a flag says to skip or to keep them
       assert.match(stderr, reason);
     }
 
-    assert.equal((await quorlet("import - --skip-leased", text)).stdout, "1 written, 0 skipped\n");
+    assert.equal(
+      (await quorlet("import - --skip-leased", text)).stdout,
+      "1 written, 1 skipped (1 with a lease)\n",
+    );
     assert.equal(await client.get("app/lock"), undefined);
     assert.equal((await quorlet("import - --keep-leased", text)).stdout, "1 written, 1 skipped\n");
     assert.equal((await client.get("app/lock"))?.lease, 0n);
