@@ -173,7 +173,7 @@ test("an export ends although its signal has no effect, as for PID 1", async () 
   await using server = createServer().listen(0, "127.0.0.1");
   await once(server, "listening");
   const { port } = server.address() as AddressInfo;
-  const ignoreSignal = '--import=data:text/javascript,process.on("SIGTERM", () => {})';
+  const ignoreSignal = "--import=data:text/javascript,process.kill = () => true";
   const flags = [`--endpoints=127.0.0.1:${port}`, "--command-timeout=60s"];
   const child = spawn(process.execPath, [ignoreSignal, serverEntry, "export", ...flags]);
 
