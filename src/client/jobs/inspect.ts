@@ -137,7 +137,7 @@ export class Inspector {
         const last = page.pairs.at(-1);
         if (last === undefined) break;
 
-        jobs.push(...(await this.#describe(folder, page.pairs, query)));
+        for (const job of await this.#describe(folder, page.pairs, query)) jobs.push(job);
         if (!page.more) break;
         from = keyAfter(last.key);
       }
