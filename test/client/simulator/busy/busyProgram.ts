@@ -47,6 +47,8 @@ export class BusyProgram {
         end.abort();
         await Promise.all(repeated);
       }
+      // The traffic of the tasks leaves gaps between the grants, in which a starved timer fires.
+      if (name === "grants") await load(this.#context, spare);
     });
   }
 
