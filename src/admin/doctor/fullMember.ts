@@ -40,8 +40,9 @@ export function findFullMemberProblem(
     };
   }
 
-  const isFull = status.writeObstacle === "disk full";
-  if (!isFull && !lacksSpaceForSnapshot(member, members)) return undefined;
+  const staysBehind = lacksSpaceForSnapshot(member, members);
+  const isFull = status.writeObstacle === "disk full" && !staysBehind;
+  if (!isFull && !staysBehind) return undefined;
 
   const problem = isFull
     ? `${name} has a full disk.`

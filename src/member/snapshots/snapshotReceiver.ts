@@ -36,6 +36,7 @@ export interface ReceiverPorts {
   /** Requests a turn. */
   readonly wake: () => void;
   readonly clock: Clock;
+  readonly onStoreError: (error: Error) => void;
   /** Replaces `indexedRowsMax`. */
   readonly stepRows?: number | undefined;
   /** Once it returns false, no more rows are decoded for a batch. */
@@ -179,6 +180,11 @@ export class SnapshotReceiver {
     }
   }
 
+  #fail(error: Error): void {
+    this.#ports.onStoreError(error);
+    this.cancel(error.message, "failed");
+  }
+
   #checkSequence(sequence: number): boolean {
     this.#silentTicks = 0;
     const isNext =
@@ -234,7 +240,7 @@ export class SnapshotReceiver {
     this.#ports.incoming.add(rows, (error) => {
       if (this.#step === "over") return;
       this.#isAdding = false;
-      if (error !== undefined) this.cancel(error.message, "failed");
+      if (error !== undefined) this.#fail(error);
       else this.#markWritten(decoded);
       this.#ports.wake();
     });
@@ -275,7 +281,7 @@ export class SnapshotReceiver {
     const { index, term } = this.meta;
     this.#ports.incoming.finish({ index, term }, (error) => {
       if (this.#step === "over") return;
-      if (error !== undefined) this.cancel(error.message, "failed");
+      if (error !== undefined) this.#fail(error);
       else this.#onFinished();
       this.#ports.wake();
     });

@@ -17,6 +17,7 @@ import { type MemberId, noMember } from "../../base/brand.ts";
 import { isError } from "../../base/builtins.ts";
 import { nextEvent, type Task } from "../../base/task.ts";
 import type { ArrivingState } from "../../state/apply/arrivingState.ts";
+import { isOutOfSpace } from "../../storage/engine.ts";
 import type { MemberContext } from "../context.ts";
 import { sendMessage } from "../peer/messageFrame.ts";
 import type { PeerMessage } from "../peer/messages.ts";
@@ -70,6 +71,8 @@ export class SnapshotTransfers {
   /** The last successful transfer, for a leader that did not receive the final response. */
   #lastCompletedTransfer: Transfer | undefined;
   #lastTransfer: number;
+  /** The index of the last snapshot for which the disk had no space. */
+  #unstoredIndex = 0;
 
   constructor(context: MemberContext, parts: SnapshotTransfersParts) {
     this.#context = context;
@@ -98,6 +101,11 @@ export class SnapshotTransfers {
       if (sender.isReading) return true;
     }
     return false;
+  }
+
+  /** Whether this member stays behind, because a snapshot does not fit beside its store. */
+  get lacksSpace(): boolean {
+    return this.#context.state.current.applied < this.#unstoredIndex;
   }
 
   /** The sender of the incoming snapshot, from its offer until it is installed or cancelled. */
@@ -311,8 +319,12 @@ export class SnapshotTransfers {
     this.#receiver?.cancel("another snapshot was offered");
     this.#receiver = undefined;
 
+    const onStoreError = (error: Error): void => {
+      if (isOutOfSpace(error)) this.#unstoredIndex = offer.meta.index;
+    };
     const incoming = beginIncoming(backend);
     if (isError(incoming)) {
+      onStoreError(incoming);
       const message = "cannot build a store from a snapshot";
       this.#context.rateLimitedLog.warn(message, message, { why: incoming.message });
       this.#send(from, { kind: "snapshotRejection", transfer: offer.transfer, reason: "failed" });
@@ -324,7 +336,7 @@ export class SnapshotTransfers {
     const { stepRows } = this.#context.settings.thresholds;
     const { hasTime } = this.#context.scheduler;
     const ports = { from, offer, incoming, state, send, wake, clock, stepRows, hasTime };
-    this.#receiver = new SnapshotReceiver(ports);
+    this.#receiver = new SnapshotReceiver({ ...ports, onStoreError });
     this.#job.start();
     log.info("receiving a snapshot", { from, index: offer.meta.index });
   }

@@ -143,6 +143,7 @@ function receiverOf(
   offer: PeerMessage<"snapshotOffer">,
 ): SnapshotReceiver {
   return new SnapshotReceiver({
+    onStoreError: () => {},
     from: MemberId(1n),
     offer,
     state: new ArrivingState(),

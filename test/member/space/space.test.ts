@@ -5,6 +5,8 @@ import { MemberId } from "../../../src/base/brand.ts";
 import { errNoSpace } from "../../../src/base/errors.ts";
 import { logTexts } from "../../../src/member/logTexts.ts";
 import { defaultMemberSettings } from "../../../src/member/settings.ts";
+import { EngineFault } from "../../../src/storage/engineFault.ts";
+import { MemoryBackend } from "../../../src/storage/memory/memoryBackend.ts";
 import { compact, put, remove } from "../support.ts";
 import { disksOf, kib, SizedCluster } from "./sizedDisks.ts";
 
@@ -40,6 +42,29 @@ test("one small disk of three stops writes only while another voter is absent", 
   sized.cluster.start(absent);
   sized.cluster.tick(20);
   assert.equal(sized.write(), "put");
+});
+
+test("a member rejects writes while the snapshot that it needs does not fit", (t) => {
+  const compaction = { ...defaultMemberSettings.compaction, snapshotEntries: 4, catchUpEntries: 2 };
+  const sized = new SizedCluster(disksOf(9_000, 9_000, 9_000), { compaction });
+  const id = sized.cluster.ids.find((one) => one !== sized.leader.id) ?? assert.fail();
+  sized.cluster.crash(id);
+  assert.equal(sized.writeUpTo(30), 30);
+
+  const begin = t.mock.method(MemoryBackend.prototype, "begin", () => {
+    throw new EngineFault({ kind: "noSpace" });
+  });
+  sized.cluster.start(id);
+  sized.cluster.tick(30);
+  const member = sized.cluster.member(id);
+  assert.equal(sized.write(member), errNoSpace.message);
+  assert.equal(member.service.status().isDiskFull, true);
+  assert.equal(sized.write(), "put");
+
+  begin.mock.restore();
+  sized.cluster.tick(300);
+  assert.equal(member.service.status().isDiskFull, false);
+  assert.equal(sized.write(member), "put");
 });
 
 test("members that share a disk keep a reserve for each of them", () => {
